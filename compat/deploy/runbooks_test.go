@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// runbooks says how to prepare the machines on which a chapter of docs/operating.md is typed, and what has to
+// runbooks says how to prepare the machines on which a chapter of docs/service.md is typed, and what has to
 // hold afterwards.
 var runbooks = map[string]struct {
 	machines int
@@ -187,10 +187,10 @@ func needPrograms(t *testing.T) {
 	}
 }
 
-// TestRunbooks types what docs/operating.md tells operators to.
+// TestRunbooks types what docs/service.md tells operators to.
 func TestRunbooks(t *testing.T) {
 	needPrograms(t)
-	content, err := os.ReadFile("../../docs/operating.md")
+	content, err := os.ReadFile("../../docs/service.md")
 	must(t, err)
 	_, text, _ := strings.Cut(string(content), "\n## Runbooks\n")
 	starts := chapter.FindAllStringSubmatchIndex(text, -1)
