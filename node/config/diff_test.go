@@ -59,7 +59,7 @@ func TestDiffKnowsEverything(t *testing.T) {
 		case reflect.Struct:
 			for i := range v.NumField() {
 				f := v.Type().Field(i)
-				if !slices.Contains(derived, f.Name) && f.Type.String() != "*node.TLSOptions" {
+				if !slices.Contains(derived, f.Name) && f.Type != reflect.TypeFor[*node.TLSOptions]() {
 					visit(func(s *Settings) reflect.Value { return field(s).Field(i) }, name+"."+f.Name)
 				}
 			}
