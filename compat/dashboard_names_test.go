@@ -41,8 +41,8 @@ func TestDashboardWithoutNames(t *testing.T) {
 
 	must(t, m.Nodes[1].Term())
 	must(t, m.Nodes[2].Term())
-	s.await(`document.getElementById("alert-list").innerText.includes("There is no route to ` + m.Nodes[2].Addr() + ` (` + m.Nodes[2].ClusterAddr() + `), which is in routes of ")`)
-	s.await(`/ is alone, its clients reach nobody else's: .*127\.0\.0\.1:1/.test(document.getElementById("alert-list").innerText)`)
+	s.await(`document.getElementById("alert-list").innerText.includes("There is no route to ` + m.Nodes[2].Addr() + ` (` + m.Nodes[2].ClusterAddr() + `), which is a configured route of ")`)
+	s.await(`/ is alone, its clients cannot reach clients of other servers: .*127\.0\.0\.1:1/.test(document.getElementById("alert-list").innerText)`)
 }
 
 // TestDashboardOfEqualNames has two servers without configured names whose host names and ports are the same, as in containers.

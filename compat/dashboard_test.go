@@ -178,6 +178,6 @@ func TestDashboardWarns(t *testing.T) {
 	t.Cleanup(func() { must(t, server.Stop()) })
 	must(t, server.WaitReady())
 	s := openDashboard(t, b, server.Monitor)
-	s.await(`document.getElementById("alerts-title").textContent === "What is wrong"`)
+	s.await(`document.getElementById("alerts-title").textContent === "Problems"`)
 	s.await(`document.getElementById("alert-list").textContent.startsWith("one: The certificate for clients (CN=server) expires on ")`)
 }

@@ -8,13 +8,13 @@ import (
 	"shoal/node"
 )
 
-// AccountzOptions are what is asked about accounts.
+// AccountzOptions are the parameters of /accountz.
 type AccountzOptions struct {
-	// Account is the name of the account to describe; empty asks for the names of all.
+	// Account names the account to describe. If it is empty, the response lists all account names.
 	Account string `json:"account"`
 }
 
-// Accountz is the answer of /accountz.
+// Accountz is the response of /accountz.
 type Accountz struct {
 	header
 	SystemAccount string   `json:"system_account,omitempty"`
@@ -37,18 +37,18 @@ type Account struct {
 	Mappings map[string][]MappedTo `json:"mappings,omitempty"`
 	Exports  []Export              `json:"exports,omitempty"`
 	Imports  []Import              `json:"imports,omitempty"`
-	NameTag  string                `json:"name_tag,omitempty"` // the name again, as tools expect it
+	NameTag  string                `json:"name_tag,omitempty"` // same as Name; tools expect both
 	Sublist  *SublistStats         `json:"sublist_stats,omitempty"`
 }
 
-// MappedTo is where a mapping leads.
+// MappedTo is a destination of a subject mapping.
 type MappedTo struct {
 	Subject string `json:"subject"`
 	Weight  int    `json:"weight"` // percent
 	Cluster string `json:"cluster,omitempty"`
 }
 
-// Export is what an account offers to others.
+// Export is a stream or service that an account offers to other accounts.
 type Export struct {
 	Subject       string   `json:"subject"`
 	Type          string   `json:"type"` // service or stream
@@ -57,7 +57,7 @@ type Export struct {
 	Approved      []string `json:"approved_accounts,omitempty"`
 }
 
-// Import is what an account takes from another one.
+// Import is a stream or service that an account uses from another account.
 type Import struct {
 	Subject  string `json:"subject"`
 	Account  string `json:"account"`
@@ -104,10 +104,10 @@ func (m *Monitor) account(a *node.AccountInfo) *Account {
 		return v
 	}
 	for _, e := range a.Options.Exports {
-		v.Exports = append(v.Exports, export(&e))
+		v.Exports = append(v.Exports, describeExport(&e))
 	}
 	for _, im := range a.Options.Imports {
-		v.Imports = append(v.Imports, imported(&im))
+		v.Imports = append(v.Imports, describeImport(&im))
 	}
 	for _, mapping := range a.Options.Mappings {
 		for _, d := range mapping.Destinations {
@@ -120,7 +120,7 @@ func (m *Monitor) account(a *node.AccountInfo) *Account {
 	return v
 }
 
-// configLoaded returns since when the configuration is as it is.
+// configLoaded returns the time when the current configuration was loaded.
 func (m *Monitor) configLoaded() time.Time {
 	v := Varz{ConfigLoaded: m.source.Node().Stats().Start.UTC()}
 	m.source.Complete(&v)
@@ -132,7 +132,7 @@ const (
 	typeStream  = "stream"
 )
 
-func export(e *node.Export) Export {
+func describeExport(e *node.Export) Export {
 	v := Export{Subject: e.Subject, Type: typeStream, TokenPosition: e.TokenPosition, Approved: e.Accounts}
 	if e.Service {
 		v.Type, v.Response = typeService, string(e.Response)
@@ -143,7 +143,7 @@ func export(e *node.Export) Export {
 	return v
 }
 
-func imported(im *node.Import) Import {
+func describeImport(im *node.Import) Import {
 	v := Import{Subject: im.Subject, Account: im.Account, Local: im.To, Type: typeStream}
 	if v.Local == "" {
 		v.Local = im.Subject

@@ -6,15 +6,15 @@ import (
 	"shoal/node"
 )
 
-// AccountStatzOptions are what is asked about the traffic of accounts.
+// AccountStatzOptions are the parameters of /accstatz.
 type AccountStatzOptions struct {
-	// Accounts are the names of those that are wanted, nil are all.
+	// Accounts selects accounts by name. Nil selects all.
 	Accounts []string `json:"accounts"`
-	// IncludeUnused asks also for those without clients.
+	// IncludeUnused includes accounts without clients.
 	IncludeUnused bool `json:"include_unused"`
 }
 
-// AccountStatz is the answer of /accstatz.
+// AccountStatz is the response of /accstatz.
 type AccountStatz struct {
 	header
 	Accounts []AccountStat `json:"account_statz"`
@@ -33,30 +33,30 @@ type AccountStat struct {
 	SlowConsumers    uint64  `json:"slow_consumers"`
 }
 
-// Volumes are all messages, and those of them that are not a client's.
+// Volumes holds the total traffic and the parts of it that pass between servers.
 type Volumes struct {
 	Volume
-	Gateways Volume `json:"gateways"` // there are none
+	Gateways Volume `json:"gateways"` // always zero
 	Routes   Volume `json:"routes"`
-	Leafs    Volume `json:"leafs"` // there are none
+	Leafs    Volume `json:"leafs"` // always zero
 }
 
-// volumes returns the messages of clients and those over routes.
+// volumes adds up client and route traffic.
 func volumes(clients, routes Volume) Volumes {
 	return Volumes{Volume: Volume{clients.Msgs + routes.Msgs, clients.Bytes + routes.Bytes}, Routes: routes}
 }
 
-// Volume is an amount of messages.
+// Volume counts messages and their bytes.
 type Volume struct {
 	Msgs  uint64 `json:"msgs"`
-	Bytes uint64 `json:"bytes"` // of payload
+	Bytes uint64 `json:"bytes"` // payload only
 }
 
 // AccountStatz describes the traffic of accounts.
 func (m *Monitor) AccountStatz(o AccountStatzOptions) AccountStatz {
 	z := AccountStatz{header: m.header(), Accounts: []AccountStat{}}
 	for _, a := range m.source.Node().Accounts() {
-		if o.isAbout(&a) {
+		if o.selects(&a) {
 			z.Accounts = append(z.Accounts, AccountStat{
 				Account:          a.Name,
 				Name:             a.Name,
@@ -72,7 +72,7 @@ func (m *Monitor) AccountStatz(o AccountStatzOptions) AccountStatz {
 	return z
 }
 
-func (o *AccountStatzOptions) isAbout(a *node.AccountInfo) bool {
+func (o *AccountStatzOptions) selects(a *node.AccountInfo) bool {
 	if !o.IncludeUnused && a.Connections == 0 {
 		return false
 	}

@@ -2,17 +2,17 @@ package monitor
 
 import "time"
 
-// Clusterz is the answer of /clusterz: the cluster as this node sees it. Now is filled by the [Monitor].
+// Clusterz is the response of /clusterz: the cluster as this node sees it. Now is filled by the [Monitor].
 type Clusterz struct {
 	ServerID   string    `json:"server_id"`
 	ServerName string    `json:"server_name"`
 	Cluster    string    `json:"cluster,omitempty"`
 	Now        time.Time `json:"now"`
-	// Gossip is nil for a node that does not gossip, which then knows no members.
+	// Gossip is nil if gossip is disabled. Members is then empty.
 	Gossip   *Gossip  `json:"gossip"`
 	Members  []Member `json:"members"`
 	Degraded []Pair   `json:"degraded"` // members that are alive but have no route
-	Drift    []Drift  `json:"drift"`    // in what members that are alive differ
+	Drift    []Drift  `json:"drift"`    // settings that differ between live members
 }
 
 // Member is a member of the cluster.
@@ -20,10 +20,10 @@ type Member struct {
 	ID          string    `json:"id"`
 	Name        string    `json:"name"`
 	Self        bool      `json:"self,omitempty"`
-	State       string    `json:"state"`    // joining, active, lame duck or draining, as it says itself
-	Liveness    string    `json:"liveness"` // alive, suspect, failed or left, as others think
-	Since       time.Time `json:"since"`    // when liveness has changed
-	Boot        time.Time `json:"boot"`     // when it has started, by its own clock
+	State       string    `json:"state"`    // joining, active, lame duck or draining; reported by the member
+	Liveness    string    `json:"liveness"` // alive, suspect, failed or left; observed by its peers
+	Since       time.Time `json:"since"`    // time of the last change of Liveness
+	Boot        time.Time `json:"boot"`     // start time by the member's clock
 	Incarnation uint32    `json:"incarnation"`
 	Cluster     string    `json:"cluster"`
 	Version     string    `json:"version"`
@@ -31,15 +31,15 @@ type Member struct {
 	Route       string    `json:"route_addr"`
 	Client      string    `json:"client_addr,omitempty"`
 	Monitor     string    `json:"monitor_addr,omitempty"`
-	RTT         string    `json:"rtt,omitempty"` // estimated, from this node
-	// HasRoute says that it answers this node over a route, or is it.
+	RTT         string    `json:"rtt,omitempty"` // estimated round-trip time from this node
+	// HasRoute is true if the member responds to this node over a route, or is this node.
 	HasRoute bool              `json:"has_route"`
 	Tags     map[string]string `json:"tags,omitempty"`
-	// RTTs are estimated round trips to other members, by their name, in milliseconds.
+	// RTTs are the estimated round-trip times to other members in milliseconds, keyed by name.
 	RTTs map[string]float64 `json:"rtt_ms,omitempty"`
 }
 
-// Pair is two members of which the first misses a route to the second.
+// Pair describes a missing route from one member to another.
 type Pair struct {
 	From   string    `json:"from"`
 	To     string    `json:"to"`
@@ -48,22 +48,22 @@ type Pair struct {
 	Since  time.Time `json:"since"`
 }
 
-// Drift is something in which members differ, and which of them agree with each other.
+// Drift describes a group of settings that differs between members.
 type Drift struct {
 	What   string              `json:"what"`
-	Values map[string][]string `json:"values"` // names of members by what they have
+	Values map[string][]string `json:"values"` // member names, keyed by value
 }
 
-// Gossip is how the gossip of this node is doing.
+// Gossip describes the health of this node's gossip.
 type Gossip struct {
-	Score          int    `json:"health_score"` // 0 is good, up to 7 as long as this node is too slow
+	Score          int    `json:"health_score"` // 0 is healthy; rises to 7 while this node is too slow
 	Joined         bool   `json:"joined"`
 	Alive          int    `json:"alive"`
 	Suspect        int    `json:"suspect"`
 	Failed         int    `json:"failed"`
 	Left           int    `json:"left"`
 	LastJoinError  string `json:"last_join_error,omitempty"`
-	Repairs        uint64 `json:"repairs"` // times that the list of members was wrong and has been repaired
+	Repairs        uint64 `json:"repairs"` // number of repairs of the member list
 	Stuck          bool   `json:"stuck"`
 	Stopped        bool   `json:"stopped"`
 	Refused        uint64 `json:"refused"` // packets and streams that were not gossip of this cluster
@@ -78,7 +78,7 @@ type Gossip struct {
 func (m *Monitor) Clusterz() Clusterz {
 	z := m.source.Clusterz()
 	z.Now = time.Now().UTC()
-	// Tools need not tell null from a list.
+	// Encode empty lists as [], so that tools need not handle null.
 	if z.Members == nil {
 		z.Members = []Member{}
 	}

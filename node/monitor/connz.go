@@ -13,33 +13,33 @@ import (
 	"shoal/node"
 )
 
-// defaultLimit is how many entries a list has unless another number is asked for.
+// defaultLimit is the default page size of a list.
 const defaultLimit = 1024
 
-// ConnzOptions are what is asked about connections.
+// ConnzOptions are the parameters of /connz.
 type ConnzOptions struct {
-	// Sort is one of [node.ConnectionOrders]; empty is by the number of the connection.
+	// Sort is one of [node.ConnectionOrders]. The default is the connection ID.
 	Sort string `json:"sort"`
-	// Auth asks for the users and accounts.
+	// Auth includes users and accounts.
 	Auth bool `json:"auth"`
-	// Subscriptions asks for the subjects of subscriptions, SubscriptionsDetail for all about them.
+	// Subscriptions includes the subscribed subjects. SubscriptionsDetail includes full subscription records.
 	Subscriptions       bool `json:"subscriptions"`
 	SubscriptionsDetail bool `json:"subscriptions_detail"`
-	// Offset and Limit are the part that is wanted; a Limit below 1 is 1024.
+	// Offset and Limit select a page. A Limit below 1 means 1024.
 	Offset int `json:"offset"`
 	Limit  int `json:"limit"`
-	// CID is the number of the only connection that is wanted, if it is not 0.
+	// CID, if not 0, selects a single connection by ID.
 	CID   uint64               `json:"cid"`
 	State node.ConnectionState `json:"state"`
-	// User, Account and Subject limit the answer to some connections, see [node.ConnectionQuery].
+	// User, Account and Subject filter the connections; see [node.ConnectionQuery].
 	User    string `json:"user"`
 	Account string `json:"acc"`
 	Subject string `json:"filter_subject"`
-	// MQTT is the ID of an MQTT client, which no connection has.
+	// MQTT filters by MQTT client ID. It matches no connection.
 	MQTT string `json:"mqtt_client"`
 }
 
-// Connz is the answer of /connz.
+// Connz is the response of /connz.
 type Connz struct {
 	header
 	NumConnections int          `json:"num_connections"`
@@ -82,25 +82,25 @@ type Connection struct {
 
 	Subjects []string       `json:"subscriptions_list,omitempty"`
 	Detail   []Subscription `json:"subscriptions_list_detail,omitempty"`
-	NameTag  string         `json:"name_tag,omitempty"` // the account again, as tools expect it
+	NameTag  string         `json:"name_tag,omitempty"` // same as Account; tools expect both
 }
 
-// Certificate describes what the other side of TLS has shown. The hashes are in hexadecimal.
+// Certificate describes a certificate that a TLS client presented. The hashes are hexadecimal.
 type Certificate struct {
-	Subject   string `json:"subject,omitempty"`
-	KeyHash   string `json:"spki_sha256,omitempty"` // of the public key
-	WholeHash string `json:"cert_sha256,omitempty"`
+	Subject  string `json:"subject,omitempty"`
+	KeyHash  string `json:"spki_sha256,omitempty"` // hash of the public key
+	CertHash string `json:"cert_sha256,omitempty"`
 }
 
 // Connz describes clients.
 func (m *Monitor) Connz(o ConnzOptions) (Connz, error) {
 	switch orders := node.ConnectionOrders(); {
 	case o.Sort != "" && !slices.Contains(orders, o.Sort):
-		return Connz{}, fmt.Errorf("sort: %.40q is none of %s", o.Sort, join(orders))
+		return Connz{}, fmt.Errorf("sort: %.40q is not one of %s", o.Sort, join(orders))
 	case (o.Sort == "stop" || o.Sort == "reason") && o.State != node.ConnectionClosed:
-		return Connz{}, fmt.Errorf("sort: %s is only for connections that have ended, use state=closed", o.Sort)
+		return Connz{}, fmt.Errorf("sort: %s is only for closed connections, use state=closed", o.Sort)
 	case o.Subject != "" && o.Subject != ">" && o.Account == "":
-		return Connz{}, errors.New("filter_subject: needs acc as well, a subject means something else in every account")
+		return Connz{}, errors.New("filter_subject: needs acc as well, because each account has its own subjects")
 	}
 	z := Connz{header: m.header(), Offset: max(o.Offset, 0), Limit: o.Limit, Connections: []Connection{}}
 	if z.Limit <= 0 {
@@ -129,12 +129,12 @@ func (m *Monitor) Connz(o ConnzOptions) (Connz, error) {
 	z.NumConnections, z.Total = len(page), total
 	z.Connections = make([]Connection, len(page))
 	for i := range page {
-		z.Connections[i] = describe(&page[i], &o, z.Now)
+		z.Connections[i] = describeConnection(&page[i], &o, z.Now)
 	}
 	return z, nil
 }
 
-func describe(c *node.Connection, o *ConnzOptions, now time.Time) Connection {
+func describeConnection(c *node.Connection, o *ConnzOptions, now time.Time) Connection {
 	v := Connection{
 		ID:            c.ID,
 		Kind:          "Client",
@@ -144,7 +144,7 @@ func describe(c *node.Connection, o *ConnzOptions, now time.Time) Connection {
 		Start:         c.Start.UTC(),
 		LastActivity:  c.LastActivity.UTC(),
 		Reason:        c.Reason,
-		RTT:           roundTrip(c.RTT),
+		RTT:           formatRTT(c.RTT),
 		Pending:       c.Pending,
 		InMsgs:        c.InMsgs,
 		OutMsgs:       c.OutMsgs,
@@ -163,7 +163,7 @@ func describe(c *node.Connection, o *ConnzOptions, now time.Time) Connection {
 		now = c.Stop.UTC()
 		v.Stop = &now
 	}
-	v.Uptime, v.Idle = uptime(now.Sub(c.Start)), uptime(now.Sub(c.LastActivity))
+	v.Uptime, v.Idle = formatUptime(now.Sub(c.Start)), formatUptime(now.Sub(c.LastActivity))
 	if c.TLSVersion != 0 {
 		v.TLSVersion = strings.TrimPrefix(tls.VersionName(c.TLSVersion), "TLS ")
 		v.TLSCipher, v.TLSFirst = tls.CipherSuiteName(c.TLSCipher), c.TLSFirst
@@ -180,12 +180,12 @@ func describe(c *node.Connection, o *ConnzOptions, now time.Time) Connection {
 			v.Account, v.NameTag = c.Account, c.Account
 		}
 	}
-	v.Subjects, v.Detail = subscribed(c.Subscribed, o.SubscriptionsDetail)
+	v.Subjects, v.Detail = describeSubscriptions(c.Subscribed, o.SubscriptionsDetail)
 	return v
 }
 
-// roundTrip writes a round trip, empty if there was none.
-func roundTrip(d time.Duration) string {
+// formatRTT formats a round-trip time. It returns "" if none was measured.
+func formatRTT(d time.Duration) string {
 	if d == 0 {
 		return ""
 	}

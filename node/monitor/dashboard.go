@@ -17,31 +17,32 @@ import (
 var dashboardFiles embed.FS
 
 const (
-	// overviewEvery is how often a page that is open is told how things are.
-	overviewEvery = time.Second
-	// mostWatchers bounds the pages that are open at once.
-	mostWatchers = 64
-	// watcherTime bounds how long a page may take to read what it is told.
-	watcherTime = 5 * time.Second
+	// overviewInterval is the time between updates of an open dashboard.
+	overviewInterval = time.Second
+	// maxWatchers limits the number of open dashboards.
+	maxWatchers = 64
+	// eventWriteTimeout limits the time that a browser may take to read an update.
+	eventWriteTimeout = 5 * time.Second
 )
 
-// dashboardPolicy lets the page use nothing but what this server has: no script or style in the markup,
-// nothing from elsewhere, and no other page around it.
+// dashboardPolicy restricts the page to resources from this server. It forbids inline scripts, inline styles
+// and framing by other pages.
 const dashboardPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// dashboard is what pages that are open have in common.
+// dashboard holds the state that all open dashboards share.
 type dashboard struct {
 	source Source
 
-	// mu guards the rest. It is held while servers are asked, so that they are asked once for all pages.
+	// mu guards the fields below. It is held while the servers are queried, so that one query serves all
+	// dashboards.
 	mu       sync.Mutex
-	made     time.Time
+	updated  time.Time
 	latest   []byte
 	watchers int
 }
 
-// dashboard serves a page that shows the cluster while it lives, and what that page asks for.
+// dashboard serves the live view of the cluster, with its assets and its data.
 func (h *Handler) dashboard(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Content-Security-Policy", dashboardPolicy)
@@ -67,17 +68,17 @@ func (h *Handler) dashboard(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// overview is what a page is told. Times are in Unix milliseconds.
+// overview is one update of the dashboard. Times are in Unix milliseconds.
 type overview struct {
 	Name     string               `json:"name"`
-	Cluster  string               `json:"cluster"` // empty if nobody has given it a name
+	Cluster  string               `json:"cluster"` // empty if no name is configured
 	Now      int64                `json:"now"`
 	Servers  []node.ClusterServer `json:"servers"`
 	Degraded []degradedPair       `json:"degraded"`
 	Drift    []Drift              `json:"drift"`
 }
 
-// degradedPair has the IDs of two servers.
+// degradedPair identifies two servers that lack a route, by ID.
 type degradedPair struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
@@ -103,61 +104,61 @@ func (d *dashboard) overview(ctx context.Context, history bool) ([]byte, error) 
 	return json.Marshal(o)
 }
 
-// shared returns how things are, not older than a moment.
-func (d *dashboard) shared(ctx context.Context) ([]byte, error) {
+// cachedOverview returns an encoded overview that is less than overviewInterval old.
+func (d *dashboard) cachedOverview(ctx context.Context) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if time.Since(d.made) < overviewEvery*9/10 {
+	if time.Since(d.updated) < overviewInterval*9/10 {
 		return d.latest, nil
 	}
-	// Others may be waiting for it when this reader goes.
+	// Ignore cancellation, because other requests may be waiting for the result.
 	latest, err := d.overview(context.WithoutCancel(ctx), false)
 	if err == nil {
-		d.made, d.latest = time.Now(), latest
+		d.updated, d.latest = time.Now(), latest
 	}
 	return latest, err
 }
 
-// watch counts a page that is open. It reports false if there are too many.
-func (d *dashboard) watch(n int) bool {
+// addWatchers adds n to the number of open dashboards. It reports false if that would exceed the limit.
+func (d *dashboard) addWatchers(n int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.watchers+n > mostWatchers {
+	if d.watchers+n > maxWatchers {
 		return false
 	}
 	d.watchers += n
 	return true
 }
 
-// events tells a page how things are, as server-sent events, until it goes.
+// events streams overviews as server-sent events until the browser disconnects or the node stops.
 func (d *dashboard) events(w http.ResponseWriter, r *http.Request) {
-	if !d.watch(1) {
-		http.Error(w, "too many pages are open", http.StatusServiceUnavailable)
+	if !d.addWatchers(1) {
+		http.Error(w, "too many dashboards are open", http.StatusServiceUnavailable)
 		return
 	}
-	defer d.watch(-1)
+	defer d.addWatchers(-1)
 	w.Header().Set("Content-Type", "text/event-stream")
 	control := http.NewResponseController(w)
-	tell := func(what []byte, err error) error {
+	send := func(data []byte, err error) error {
 		if err != nil {
 			return err
 		}
-		if err := control.SetWriteDeadline(time.Now().Add(watcherTime)); err != nil {
+		if err := control.SetWriteDeadline(time.Now().Add(eventWriteTimeout)); err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintf(w, "event: overview\ndata: %s\n\n", what); err != nil {
+		if _, err := fmt.Fprintf(w, "event: overview\ndata: %s\n\n", data); err != nil {
 			return err
 		}
 		return control.Flush()
 	}
-	// What a page misses it asks for again by itself, so an error needs no more than to end.
+	// An error just ends the stream. The browser reconnects and receives the history again.
 	if _, err := w.Write([]byte("retry: 1000\n\n")); err != nil {
 		return
 	}
-	if tell(d.overview(r.Context(), true)) != nil {
+	if send(d.overview(r.Context(), true)) != nil {
 		return
 	}
-	tick := time.NewTicker(overviewEvery)
+	tick := time.NewTicker(overviewInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -166,7 +167,7 @@ func (d *dashboard) events(w http.ResponseWriter, r *http.Request) {
 		case <-d.source.Node().Done():
 			return
 		case <-tick.C:
-			if tell(d.shared(r.Context())) != nil {
+			if send(d.cachedOverview(r.Context())) != nil {
 				return
 			}
 		}
@@ -189,5 +190,5 @@ func (d *dashboard) connections(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(body) // an error means that the reader has gone
+	_, _ = w.Write(body) // an error means that the client disconnected
 }

@@ -15,9 +15,9 @@ import (
 )
 
 // serveDashboard serves the monitoring pages of a node.
-func serveDashboard(t *testing.T) (url string, w *watched) {
+func serveDashboard(t *testing.T) (url string, w *testSource) {
 	t.Helper()
-	w = watch(t, node.Options{ServerName: "lone"})
+	w = startNode(t, node.Options{ServerName: "lone"})
 	s := httptest.NewServer(NewHandler(New(w)))
 	t.Cleanup(s.Close)
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
@@ -26,7 +26,7 @@ func serveDashboard(t *testing.T) (url string, w *watched) {
 
 func TestDashboardFiles(t *testing.T) {
 	url, _ := serveDashboard(t)
-	weight := 0
+	size := 0
 	for path, kind := range map[string]string{
 		"/":                    "text/html",
 		"/dashboard/app.js":    "text/javascript",
@@ -45,10 +45,10 @@ func TestDashboardFiles(t *testing.T) {
 		if !strings.Contains(r.Header.Get("Content-Security-Policy"), "default-src 'none'") {
 			t.Errorf("%s has no strict policy", path)
 		}
-		weight += len(body)
+		size += len(body)
 	}
-	if weight > 200<<10 {
-		t.Errorf("the page weighs %d bytes", weight)
+	if size > 200<<10 {
+		t.Errorf("the assets total %d bytes", size)
 	}
 	r, err := http.Get(url + "/dashboard/none")
 	if err != nil {
@@ -56,12 +56,12 @@ func TestDashboardFiles(t *testing.T) {
 	}
 	r.Body.Close()
 	if r.StatusCode != http.StatusNotFound {
-		t.Errorf("a file that there is not: %s", r.Status)
+		t.Errorf("missing file: %s", r.Status)
 	}
 }
 
-// TestDashboardKeepsItsPolicy looks for what a browser would refuse, or what would let names that clients
-// choose become markup.
+// TestDashboardKeepsItsPolicy searches the assets for code that violates the content security policy or could
+// render client-chosen names as markup.
 func TestDashboardKeepsItsPolicy(t *testing.T) {
 	forbidden := regexp.MustCompile(`(?i)\sstyle=|<style|<script>|\son[a-z]+="|https?://(?:[^w]|w[^w]|ww[^w]|www\.[^w]|www\.w[^3])|innerHTML|outerHTML|insertAdjacentHTML|eval\(|document\.write|setAttribute\("style`)
 	err := fs.WalkDir(dashboardFiles, ".", func(path string, d fs.DirEntry, err error) error {
@@ -117,7 +117,7 @@ func TestDashboardEvents(t *testing.T) {
 
 func TestDashboardWatchersAreBounded(t *testing.T) {
 	url, _ := serveDashboard(t)
-	for range mostWatchers {
+	for range maxWatchers {
 		r, err := http.Get(url + "/dashboard/events")
 		if err != nil {
 			t.Fatal(err)
@@ -161,12 +161,12 @@ func TestDashboardConnections(t *testing.T) {
 		return r.StatusCode
 	}
 	if got := status("/dashboard/connections?sort=none"); got != http.StatusBadRequest {
-		t.Errorf("an order that there is not: %d", got)
+		t.Errorf("unknown sort order: %d", got)
 	}
-	w.waiting = true
+	w.starting = true
 	for _, path := range []string{"/dashboard/connections", "/dashboard/events"} {
 		if got := status(path); got != http.StatusServiceUnavailable {
-			t.Errorf("%s of a server that starts: %d", path, got)
+			t.Errorf("%s during startup: %d", path, got)
 		}
 	}
 }

@@ -6,51 +6,51 @@ import (
 	"net/http"
 )
 
-// page answers one kind of request.
-type page func(h *Handler, w http.ResponseWriter, r *http.Request)
+// endpoint handles the requests for one path.
+type endpoint func(h *Handler, w http.ResponseWriter, r *http.Request)
 
-// pages are the answers by path.
-var pages = map[string]page{
+// endpoints maps paths to their handlers.
+var endpoints = map[string]endpoint{
 	"/":                      (*Handler).dashboard,
-	"/accountz":              document(func(m *Monitor, q *query) (any, error) { return m.Accountz(q.accountz()) }),
-	"/accstatz":              document(func(m *Monitor, q *query) (any, error) { return m.AccountStatz(q.accountStatz()), nil }),
-	"/clusterz":              document(func(m *Monitor, _ *query) (any, error) { return m.Clusterz(), nil }),
-	"/connz":                 document(func(m *Monitor, q *query) (any, error) { return m.Connz(q.connz()) }),
+	"/accountz":              jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Accountz(q.accountz()) }),
+	"/accstatz":              jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.AccountStatz(q.accountStatz()), nil }),
+	"/clusterz":              jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Clusterz(), nil }),
+	"/connz":                 jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Connz(q.connz()) }),
 	"/dashboard/app.js":      (*Handler).dashboard,
 	"/dashboard/connections": (*Handler).dashboard,
 	"/dashboard/events":      (*Handler).dashboard,
 	"/dashboard/icon.svg":    (*Handler).dashboard,
 	"/dashboard/style.css":   (*Handler).dashboard,
-	"/debug/vars":            document(func(m *Monitor, _ *query) (any, error) { return m.Expvarz(), nil }),
-	"/expvarz":               document(func(m *Monitor, _ *query) (any, error) { return m.Expvarz(), nil }),
-	"/gatewayz":              document(func(m *Monitor, _ *query) (any, error) { return m.Gatewayz(), nil }),
+	"/debug/vars":            jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Expvarz(), nil }),
+	"/expvarz":               jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Expvarz(), nil }),
+	"/gatewayz":              jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Gatewayz(), nil }),
 	"/healthz":               (*Handler).healthz,
-	"/ipqueuesz":             document(func(*Monitor, *query) (any, error) { return struct{}{}, nil }),
-	"/jsz":                   document(func(m *Monitor, _ *query) (any, error) { return m.Jsz(), nil }),
-	"/leafz":                 document(func(m *Monitor, _ *query) (any, error) { return m.Leafz(), nil }),
+	"/ipqueuesz":             jsonEndpoint(func(*Monitor, *query) (any, error) { return struct{}{}, nil }),
+	"/jsz":                   jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Jsz(), nil }),
+	"/leafz":                 jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Leafz(), nil }),
 	"/metrics":               (*Handler).metrics,
 	"/raftz":                 (*Handler).raftz,
-	"/routez":                document(func(m *Monitor, q *query) (any, error) { return m.Routez(q.routez()), nil }),
+	"/routez":                jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Routez(q.routez()), nil }),
 	"/stacksz":               (*Handler).stacksz,
-	"/subscriptionsz":        document(func(m *Monitor, q *query) (any, error) { return m.Subsz(q.subsz()) }),
-	"/subsz":                 document(func(m *Monitor, q *query) (any, error) { return m.Subsz(q.subsz()) }),
-	"/varz":                  document(func(m *Monitor, _ *query) (any, error) { return m.Varz(), nil }),
+	"/subscriptionsz":        jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Subsz(q.subsz()) }),
+	"/subsz":                 jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Subsz(q.subsz()) }),
+	"/varz":                  jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Varz(), nil }),
 }
 
-// Handler serves the documents of a monitor.
+// Handler serves the reports of a [Monitor] over HTTP.
 type Handler struct {
 	*Monitor
-	scrape http.Handler // of metrics
-	turns  turns
-	unread unread
+	scrape    http.Handler // serves /metrics
+	scheduler scheduler
+	backlog   backlog
 }
 
-// NewHandler returns a handler that serves what m knows.
+// NewHandler returns a handler that serves the reports of m.
 func NewHandler(m *Monitor) *Handler { return &Handler{Monitor: m, scrape: newMetrics(m)} }
 
-// inTurn calls f when it is the turn of whoever has sent r. It does not if nobody waits for it any more.
-func (h *Handler) inTurn(r *http.Request, f func()) error {
-	return h.turns.take(r.Context(), question{hostOf(r), r.URL.Path}, f)
+// schedule waits for the turn of r and calls f. It returns an error instead if r is canceled first.
+func (h *Handler) schedule(r *http.Request, f func()) error {
+	return h.scheduler.run(r.Context(), requestKey{hostOf(r), r.URL.Path}, f)
 }
 
 // hostOf returns the address that a request comes from, without the port.
@@ -61,40 +61,41 @@ func hostOf(r *http.Request) string {
 
 // ServeHTTP implements [http.Handler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	page, ok := pages[r.URL.Path]
+	serve, ok := endpoints[r.URL.Path]
 	if !ok {
 		http.NotFound(w, r)
 		return
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
-		http.Error(w, "only GET is answered here", http.StatusMethodNotAllowed)
+		http.Error(w, "only GET and HEAD are allowed", http.StatusMethodNotAllowed)
 		return
 	}
 	h.requests[r.URL.Path].Add(1)
-	page(h, w, r)
+	serve(h, w, r)
 }
 
-// document makes a page of what make returns for the parameters of a request.
-func document(make func(*Monitor, *query) (any, error)) page {
+// jsonEndpoint returns an endpoint that calls build with the request's parameters and sends the result as
+// JSON.
+func jsonEndpoint(build func(*Monitor, *query) (any, error)) endpoint {
 	return func(h *Handler, w http.ResponseWriter, r *http.Request) {
 		var body []byte
 		status := http.StatusOK
-		err := h.inTurn(r, func() {
+		err := h.schedule(r, func() {
 			q := &query{values: r.URL.Query()}
-			answer, err := make(h.Monitor, q)
+			result, err := build(h.Monitor, q)
 			if q.err != nil {
-				err = q.err // the answer is for what could be understood
+				err = q.err // build saw only the valid parameters
 			}
 			if err == nil {
-				body, err = json.MarshalIndent(answer, "", "  ")
+				body, err = json.MarshalIndent(result, "", "  ")
 			}
 			if err != nil {
 				status, body = http.StatusBadRequest, []byte(err.Error())
 			}
 		})
 		if err != nil {
-			return // nobody is there
+			return // the client disconnected
 		}
 		if status != http.StatusOK {
 			http.Error(w, string(body), status)
@@ -108,5 +109,5 @@ func document(make func(*Monitor, *query) (any, error)) page {
 func (h *Handler) reply(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Type", "application/json")
-	h.unread.write(w, hostOf(r), status, body)
+	h.backlog.write(w, hostOf(r), status, body)
 }

@@ -8,41 +8,41 @@ import (
 	"strings"
 )
 
-// HealthzOptions are what is asked about the health of a node.
+// HealthzOptions are the parameters of /healthz.
 type HealthzOptions struct {
-	// Alive asks only whether the process answers, which a lame duck does as well. It has the name that
-	// probes of NATS servers use for what should not be restarted without need.
+	// Alive checks only that the process responds, so a lame duck passes too. Its JSON name is the parameter
+	// that liveness probes of NATS servers use to avoid needless restarts.
 	Alive bool `json:"js-enabled-only,omitempty"`
-	// ServerOnly and MetaOnly limit what is looked at of streams. There are none, so they change nothing.
+	// ServerOnly and MetaOnly limit the checks of streams. They have no effect, because there are no streams.
 	ServerOnly bool `json:"js-server-only,omitempty"`
 	MetaOnly   bool `json:"js-meta-only,omitempty"`
-	// Account, Stream and Consumer are what else should be healthy. None can be found unhealthy.
+	// Account, Stream and Consumer name further objects to check. These checks always pass.
 	Account  string `json:"account,omitempty"`
 	Stream   string `json:"stream,omitempty"`
 	Consumer string `json:"consumer,omitempty"`
 	// Details asks for a list of errors.
 	Details bool `json:"details,omitempty"`
-	// MinPeers is the number of other nodes that must answer, and whose interest must be known.
+	// MinPeers is the number of peers that must be responsive and have synchronized their interest.
 	MinPeers int `json:"min-peers,omitempty"`
 }
 
-// Healthz is the answer of /healthz.
+// Healthz is the response of /healthz.
 type Healthz struct {
 	Status     string        `json:"status"` // ok, unavailable or error
 	StatusCode int           `json:"status_code,omitempty"`
 	Error      string        `json:"error,omitempty"`
 	Errors     []HealthError `json:"errors,omitempty"`
-	// Warning is what somebody should know about a node that is healthy as such.
+	// Warning describes problems that need attention although the node is healthy.
 	Warning string `json:"warning,omitempty"`
 }
 
-// HealthError is one thing that is wrong.
+// HealthError describes a failed check.
 type HealthError struct {
 	Type  string `json:"type"`
 	Error string `json:"error,omitempty"`
 }
 
-// Healthz tells whether the node should get clients.
+// Healthz reports whether the node is ready for clients.
 func (m *Monitor) Healthz(o HealthzOptions) Healthz {
 	code, kind := http.StatusServiceUnavailable, "CONNECTION"
 	var err error
@@ -56,7 +56,7 @@ func (m *Monitor) Healthz(o HealthzOptions) Healthz {
 	case o.Alive:
 	default:
 		if err = m.source.Healthy(); err == nil {
-			err = m.connected(o.MinPeers)
+			err = m.checkPeers(o.MinPeers)
 		}
 	}
 	if err == nil {
@@ -76,11 +76,11 @@ func (m *Monitor) Healthz(o HealthzOptions) Healthz {
 	return z
 }
 
-// warnings returns what somebody should know who can mend it.
+// warnings returns the problems that need an operator's attention.
 func (m *Monitor) warnings() (texts []string) {
 	n := m.source.Node()
-	if why := n.Alone(); why != "" {
-		texts = append(texts, "the server is alone: "+why)
+	if reason := n.Alone(); reason != "" {
+		texts = append(texts, "the server is alone: "+reason)
 	}
 	for _, w := range n.Warnings() {
 		texts = append(texts, w.Text)
@@ -88,9 +88,9 @@ func (m *Monitor) warnings() (texts []string) {
 	return texts
 }
 
-// connected returns an error unless the interest of so many other nodes is known, and all that there is of
-// those that were there when the node started.
-func (m *Monitor) connected(peers int) error {
+// checkPeers returns an error unless the node knows the interest of all peers that existed at its start, and
+// has working routes to at least the given number of peers.
+func (m *Monitor) checkPeers(peers int) error {
 	n := m.source.Node()
 	if !n.Ready() {
 		return errors.New("the server does not know yet what its peers subscribe to")
@@ -109,11 +109,11 @@ func (m *Monitor) connected(peers int) error {
 			have++
 		}
 	}
-	if why := n.Alone(); why != "" {
-		return errors.New("the server is alone: " + why)
+	if reason := n.Alone(); reason != "" {
+		return errors.New("the server is alone: " + reason)
 	}
 	if have < peers {
-		return fmt.Errorf("the server has working routes to %d others, less than %d", have, peers)
+		return fmt.Errorf("the server has working routes to %d peers, fewer than %d", have, peers)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (h *Handler) healthz(w http.ResponseWriter, r *http.Request) {
 	}
 	z := h.Healthz(o)
 	code := z.StatusCode
-	z.StatusCode = 0 // it is the status of the response
+	z.StatusCode = 0 // sent as the HTTP status instead
 	body, err := json.Marshal(z)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

@@ -15,7 +15,7 @@ import (
 	"shoal/node"
 )
 
-// Names of labels, and of kinds of connections as their values.
+// Label names, and the values of the kind label for connections.
 const (
 	labelAccount  = "account"
 	labelKind     = "kind"
@@ -29,7 +29,7 @@ const (
 	kindRoute  = "route"
 )
 
-// newMetrics returns a handler that serves the figures of m as Prometheus reads them.
+// newMetrics returns a handler that serves the metrics of m in the Prometheus format.
 func newMetrics(m *Monitor) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
@@ -42,41 +42,41 @@ func newMetrics(m *Monitor) http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
-// draft is a response that is complete before anything of it is sent.
-type draft struct {
+// bufferedResponse collects a whole response in memory before it is sent.
+type bufferedResponse struct {
 	bytes.Buffer
 	header http.Header
 	status int
 }
 
 // Header implements [http.ResponseWriter].
-func (d *draft) Header() http.Header { return d.header }
+func (d *bufferedResponse) Header() http.Header { return d.header }
 
 // WriteHeader implements [http.ResponseWriter].
-func (d *draft) WriteHeader(status int) { d.status = status }
+func (d *bufferedResponse) WriteHeader(status int) { d.status = status }
 
 func (h *Handler) metrics(w http.ResponseWriter, r *http.Request) {
-	d := &draft{header: w.Header(), status: http.StatusOK}
-	if h.inTurn(r, func() { h.scrape.ServeHTTP(d, r) }) != nil {
-		return // nobody is there
+	d := &bufferedResponse{header: w.Header(), status: http.StatusOK}
+	if h.schedule(r, func() { h.scrape.ServeHTTP(d, r) }) != nil {
+		return // the client disconnected
 	}
-	h.unread.write(w, hostOf(r), d.status, d.Bytes())
+	h.backlog.write(w, hostOf(r), d.status, d.Bytes())
 }
 
-// collector gathers the figures of a monitor when they are asked for.
+// collector gathers the metrics of a monitor on each scrape.
 type collector struct{ m *Monitor }
 
-// Describe implements [prometheus.Collector]. It describes nothing beforehand: which series there are
-// depends on peers and accounts.
+// Describe implements [prometheus.Collector]. It sends no descriptors, because the set of series depends on
+// peers and accounts.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements [prometheus.Collector].
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	n := c.m.source.Node()
-	s := samples{ch: ch, known: make(map[string]*prometheus.Desc)}
-	s.gauge("info", "Names and version of the node, as labels of a 1.", 1,
+	s := samples{ch: ch, descs: make(map[string]*prometheus.Desc)}
+	s.gauge("info", "Always 1. The labels hold the names and the version of the node.", 1,
 		"server_id", n.ID(), "server_name", n.Name(), "version", node.Version, "cluster", n.ClusterName())
-	s.gauge("healthy", "Whether the node should get clients, as /healthz says.", truth(c.m.Healthz(HealthzOptions{}).Error == ""))
+	s.gauge("healthy", "Whether the node is ready for clients, as reported by /healthz.", boolValue(c.m.Healthz(HealthzOptions{}).Error == ""))
 	for path, count := range c.m.requests {
 		s.counter("http_requests_total", "Requests to the monitoring port.", float64(count.Load()), labelPath, path)
 	}
@@ -84,20 +84,20 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	s.node(n)
-	s.machine(c.m)
+	s.warnings(c.m)
 	s.accounts(n)
 	s.routes(n)
 	s.gossip(n)
 }
 
-// samples hands figures to Prometheus.
+// samples emits the metrics of one scrape.
 type samples struct {
 	ch    chan<- prometheus.Metric
-	known map[string]*prometheus.Desc
+	descs map[string]*prometheus.Desc
 }
 
-// send hands on one figure. labels are names and values in turn; the names are the same for all figures of
-// a name.
+// send emits one sample. labels alternates names and values. All samples of a metric must have the same label
+// names.
 func (s *samples) send(kind prometheus.ValueType, name, help string, value float64, labels ...string) {
 	desc, values := s.desc(name, help, labels)
 	s.ch <- prometheus.MustNewConstMetric(desc, kind, value, values...)
@@ -108,10 +108,10 @@ func (s *samples) desc(name, help string, labels []string) (desc *prometheus.Des
 	for i := 0; i < len(labels); i += 2 {
 		names, values = append(names, labels[i]), append(values, labels[i+1])
 	}
-	desc = s.known[name]
+	desc = s.descs[name]
 	if desc == nil {
 		desc = prometheus.NewDesc("shoal_"+name, help, names, nil)
-		s.known[name] = desc
+		s.descs[name] = desc
 	}
 	return desc, values
 }
@@ -137,10 +137,10 @@ func (s *samples) histogram(name, help string, h *node.Histogram) {
 
 func (s *samples) node(n *node.Node) {
 	stats, opts := n.Stats(), n.Options()
-	s.gauge("start_time_seconds", "When the node has started, since the Unix epoch.", seconds(stats.Start))
-	s.gauge("connections", "Clients that are connected.", float64(stats.Connections))
-	s.gauge("max_connections", "Clients that may be connected.", float64(max(n.MaxClients(), 0)))
-	s.counter("connections_total", "Clients that have connected.", float64(stats.TotalConnections))
+	s.gauge("start_time_seconds", "Start time of the node since the Unix epoch.", seconds(stats.Start))
+	s.gauge("connections", "Open client connections.", float64(stats.Connections))
+	s.gauge("max_connections", "Limit on client connections.", float64(max(n.MaxClients(), 0)))
+	s.counter("connections_total", "Client connections accepted.", float64(stats.TotalConnections))
 	s.gauge("subscriptions", "Subscriptions of clients.", float64(stats.Subscriptions))
 	for _, t := range []struct {
 		kind                               string
@@ -153,37 +153,36 @@ func (s *samples) node(n *node.Node) {
 			stats.SlowRoutes, stats.StaleRoutes, stats.PanickedRoutes,
 		},
 	} {
-		s.counter("received_messages_total", "Messages that came in.", float64(t.inMsgs), labelKind, t.kind)
-		s.counter("received_bytes_total", "Payload of messages that came in.", float64(t.inBytes), labelKind, t.kind)
-		s.counter("sent_messages_total", "Messages that went out.", float64(t.outMsgs), labelKind, t.kind)
-		s.counter("sent_bytes_total", "Payload of messages that went out.", float64(t.outBytes), labelKind, t.kind)
-		s.counter("slow_consumers_total", "Connections that were cut because they read too slowly.", float64(t.slow), labelKind, t.kind)
-		s.counter("stale_connections_total", "Connections that were closed because they did not answer.", float64(t.stale), labelKind, t.kind)
-		s.counter("connection_panics_total", "Connections that were closed because of a fault in shoal.", float64(t.panics), labelKind, t.kind)
+		s.counter("received_messages_total", "Messages received.", float64(t.inMsgs), labelKind, t.kind)
+		s.counter("received_bytes_total", "Payload bytes received.", float64(t.inBytes), labelKind, t.kind)
+		s.counter("sent_messages_total", "Messages sent.", float64(t.outMsgs), labelKind, t.kind)
+		s.counter("sent_bytes_total", "Payload bytes sent.", float64(t.outBytes), labelKind, t.kind)
+		s.counter("slow_consumers_total", "Connections closed because they read too slowly.", float64(t.slow), labelKind, t.kind)
+		s.counter("stale_connections_total", "Connections closed because they did not respond.", float64(t.stale), labelKind, t.kind)
+		s.counter("connection_panics_total", "Connections closed because of a panic in shoal.", float64(t.panics), labelKind, t.kind)
 	}
-	s.counter("stalls_total", "Times that a publisher was held up for a consumer that is behind.", float64(stats.StalledClients))
-	s.gauge("pending_bytes", "Memory of what waits for connections that cannot take it yet.", float64(stats.PendingBytes))
-	s.gauge("pending_limit_bytes", "Memory that may wait before slow consumers are cut.", float64(opts.PendingBudget))
-	s.gauge("arriving_bytes", "Memory of large messages that have not arrived as a whole.", float64(stats.ArrivingBytes))
-	s.gauge("cache_bytes", "Memory of what publishers remember about who receives what.", float64(stats.CacheBytes))
-	s.counter("resolved_messages_total", "Messages whose receivers had to be looked up.", float64(stats.Resolved))
+	s.counter("stalls_total", "Times that a publisher was stalled by a lagging consumer.", float64(stats.StalledClients))
+	s.gauge("pending_bytes", "Memory used by output queued for connections.", float64(stats.PendingBytes))
+	s.gauge("pending_limit_bytes", "Limit on queued output, above which slow consumers are disconnected.", float64(opts.PendingBudget))
+	s.gauge("arriving_bytes", "Memory used by partly received large messages.", float64(stats.ArrivingBytes))
+	s.gauge("cache_bytes", "Memory used by the publishers' caches of receivers.", float64(stats.CacheBytes))
+	s.counter("resolved_messages_total", "Messages whose receivers were not cached.", float64(stats.Resolved))
 	s.histogram("message_receivers", "Receivers of a message, peers included.", &stats.FanOut)
-	s.histogram("batch_messages", "Messages that were read from a connection at once.", &stats.Batch)
+	s.histogram("batch_messages", "Messages per read from a connection.", &stats.Batch)
 }
 
 func (s *samples) accounts(n *node.Node) {
 	for _, a := range n.Accounts() {
 		s.gauge("account_connections", "Clients of an account.", float64(a.Connections), labelAccount, a.Name)
-		s.gauge("account_subscriptions", "Subscriptions in an account, those of peers included.", float64(a.Subscriptions), labelAccount, a.Name)
-		s.counter("account_received_messages_total", "Messages that clients of an account have sent.", float64(a.InMsgs), labelAccount, a.Name)
-		s.counter("account_received_bytes_total", "Payload of messages that clients of an account have sent.", float64(a.InBytes), labelAccount, a.Name)
-		s.counter("account_sent_messages_total", "Messages that clients of an account got.", float64(a.OutMsgs), labelAccount, a.Name)
-		s.counter("account_sent_bytes_total", "Payload of messages that clients of an account got.", float64(a.OutBytes), labelAccount, a.Name)
+		s.gauge("account_subscriptions", "Subscriptions in an account, including the interest of peers.", float64(a.Subscriptions), labelAccount, a.Name)
+		s.counter("account_received_messages_total", "Messages received from clients of an account.", float64(a.InMsgs), labelAccount, a.Name)
+		s.counter("account_received_bytes_total", "Payload bytes received from clients of an account.", float64(a.InBytes), labelAccount, a.Name)
+		s.counter("account_sent_messages_total", "Messages sent to clients of an account.", float64(a.OutMsgs), labelAccount, a.Name)
+		s.counter("account_sent_bytes_total", "Payload bytes sent to clients of an account.", float64(a.OutBytes), labelAccount, a.Name)
 	}
 }
 
-// routes tells about the connections to every peer together. Peers are told apart by their names, which
-// outlive a restart.
+// routes emits route metrics, aggregated per peer. It labels peers by name, because names survive a restart.
 func (s *samples) routes(n *node.Node) {
 	type link struct {
 		node.RouteInfo
@@ -194,7 +193,7 @@ func (s *samples) routes(n *node.Node) {
 	for _, r := range n.Routes() {
 		name := r.RemoteName
 		if other := links[name]; other != nil && other.RemoteID != r.RemoteID {
-			name += " at " + net.JoinHostPort(r.IP, strconv.Itoa(r.Port)) // two hosts may be called the same
+			name += " at " + net.JoinHostPort(r.IP, strconv.Itoa(r.Port)) // two hosts may have the same name
 		}
 		l := links[name]
 		if l == nil {
@@ -211,21 +210,21 @@ func (s *samples) routes(n *node.Node) {
 		l.OutMsgs += r.OutMsgs
 		l.OutBytes += r.OutBytes
 	}
-	s.gauge("peers", "Other servers that there is a route to.", float64(len(links)))
+	s.gauge("peers", "Peers connected by a route.", float64(len(links)))
 	for peer, l := range links {
 		s.gauge("route_connections", "Connections to a peer.", float64(l.connections), labelPeer, peer)
-		s.gauge("route_synchronized", "Whether all that a peer subscribes to is known.", truth(l.synchronized), labelPeer, peer)
-		s.gauge("route_rtt_seconds", "Last round trip to a peer, as the route has measured it.", l.RTT.Seconds(), labelPeer, peer)
-		s.gauge("route_pending_bytes", "Bytes that wait to be written to a peer.", float64(l.Pending), labelPeer, peer)
-		s.gauge("route_subscriptions", "Entries of the interest of a peer.", float64(l.Subscriptions), labelPeer, peer)
-		s.counter("route_received_messages_total", "Messages that came from a peer over the present route.", float64(l.InMsgs), labelPeer, peer)
-		s.counter("route_received_bytes_total", "Payload of messages that came from a peer over the present route.", float64(l.InBytes), labelPeer, peer)
-		s.counter("route_sent_messages_total", "Messages that went to a peer over the present route.", float64(l.OutMsgs), labelPeer, peer)
-		s.counter("route_sent_bytes_total", "Payload of messages that went to a peer over the present route.", float64(l.OutBytes), labelPeer, peer)
+		s.gauge("route_synchronized", "Whether all of a peer's interest has arrived.", boolValue(l.synchronized), labelPeer, peer)
+		s.gauge("route_rtt_seconds", "Latest round-trip time to a peer, measured on the route.", l.RTT.Seconds(), labelPeer, peer)
+		s.gauge("route_pending_bytes", "Bytes queued for a peer.", float64(l.Pending), labelPeer, peer)
+		s.gauge("route_subscriptions", "Interest entries of a peer.", float64(l.Subscriptions), labelPeer, peer)
+		s.counter("route_received_messages_total", "Messages received from a peer over the current route.", float64(l.InMsgs), labelPeer, peer)
+		s.counter("route_received_bytes_total", "Payload bytes received from a peer over the current route.", float64(l.InBytes), labelPeer, peer)
+		s.counter("route_sent_messages_total", "Messages sent to a peer over the current route.", float64(l.OutMsgs), labelPeer, peer)
+		s.counter("route_sent_bytes_total", "Payload bytes sent to a peer over the current route.", float64(l.OutBytes), labelPeer, peer)
 	}
 }
 
-// gossip tells what the node knows of the members of its cluster, if it gossips.
+// gossip emits membership metrics if gossip is enabled.
 func (s *samples) gossip(n *node.Node) {
 	cluster := n.Membership()
 	if cluster == nil {
@@ -238,24 +237,24 @@ func (s *samples) gossip(n *node.Node) {
 	}{
 		{membership.Alive, h.Alive}, {membership.Suspect, h.Suspect}, {membership.Failed, h.Failed}, {membership.Left, h.Left},
 	} {
-		s.gauge("members", "Members of the cluster, this node included, by what is thought of them.", float64(m.number),
+		s.gauge("members", "Members of the cluster, including this node, by liveness.", float64(m.number),
 			labelLiveness, m.liveness.String())
 	}
 	s.gauge("gossip_health_score", "0 if probes work as they should, up to 7 while this node seems to be too slow.", float64(h.Score))
-	s.gauge("gossip_joined", "Whether some other member lives.", truth(h.Joined))
-	s.gauge("gossip_stuck", "Whether gossip has ended or hangs, so that the node should be started again.", truth(h.Stuck || h.Stopped))
+	s.gauge("gossip_joined", "Whether any other member is alive.", boolValue(h.Joined))
+	s.gauge("gossip_stuck", "Whether gossip has stopped or hangs. If so, restart the node.", boolValue(h.Stuck || h.Stopped))
 	s.gauge("gossip_stream_only_members", "Members that UDP does not reach.", float64(h.StreamOnly))
 	s.counter("gossip_refused_total", "Packets and streams that were not gossip of this cluster.", float64(h.Refused))
-	s.counter("gossip_repairs_total", "Times that the list of members was wrong and has been repaired.", float64(h.Drift))
-	s.gauge("degraded_pairs", "Pairs of members that are alive but have no route, as they say themselves.", float64(len(n.Degraded())))
+	s.counter("gossip_repairs_total", "Repairs of the member list.", float64(h.Drift))
+	s.gauge("degraded_pairs", "Pairs of live members that report a missing route.", float64(len(n.Degraded())))
 	s.gauge("drifting_settings", "Groups of settings in which members differ.", float64(len(n.Drift())))
 
-	// A server that was started again is a new member with an old name.
+	// A restarted server is a new member with the same name.
 	latest := make(map[string]membership.Member)
 	for _, m := range cluster.Members() {
 		name := m.Name
 		if other, ok := latest[name]; ok && m.Nameless && other.Gossip != m.Gossip {
-			name += " at " + m.Gossip // two hosts may be called the same
+			name += " at " + m.Gossip // two hosts may have the same name
 		}
 		if known, ok := latest[name]; !ok || m.Lives() && !known.Lives() || m.Lives() == known.Lives() && m.Since.After(known.Since) {
 			latest[name] = m
@@ -263,44 +262,44 @@ func (s *samples) gossip(n *node.Node) {
 	}
 	for name, m := range latest {
 		for _, l := range []membership.Liveness{membership.Alive, membership.Suspect, membership.Failed, membership.Left} {
-			s.gauge("member_liveness", "What is thought of a member: 1 for that, and 0 for all else.", truth(m.Liveness == l),
+			s.gauge("member_liveness", "1 for the current liveness of a member, 0 for the other values.", boolValue(m.Liveness == l),
 				labelMember, name, labelLiveness, l.String())
 		}
 		if m.RTT > 0 {
-			s.gauge("member_rtt_seconds", "Round trip to a member, as gossip estimates it.", m.RTT.Seconds(), labelMember, name)
+			s.gauge("member_rtt_seconds", "Round-trip time to a member, estimated by gossip.", m.RTT.Seconds(), labelMember, name)
 		}
 	}
 }
 
-// machine tells what is wrong with the server or its machine, and what will be if nobody does anything.
-func (s *samples) machine(m *Monitor) {
+// warnings emits the active warnings, the number of lost log lines and the expiry times of certificates.
+func (s *samples) warnings(m *Monitor) {
 	n := m.source.Node()
-	lasting := make(map[string]bool)
+	active := make(map[string]bool)
 	for _, w := range n.Warnings() {
-		lasting[w.Kind] = true
+		active[w.Kind] = true
 	}
 	for _, kind := range node.WarningKinds() {
-		s.gauge("warning", "Whether something is wrong with the server or its machine; /healthz says what.", truth(lasting[kind]), labelKind, kind)
+		s.gauge("warning", "Whether a warning about the server or its machine is active. See /healthz for details.", boolValue(active[kind]), labelKind, kind)
 	}
 	s.counter("log_lines_lost_total", "Lines that could not be written to the log file.", float64(m.source.LostLogLines()))
-	first := make(map[string]time.Time) // there may be several for one use
+	earliest := make(map[string]time.Time) // one use may have several certificates
 	opts := n.Options()
 	for _, c := range opts.Certificates() {
-		if end, ok := first[c.Use]; !ok || c.NotAfter.Before(end) {
-			first[c.Use] = c.NotAfter
+		if end, ok := earliest[c.Use]; !ok || c.NotAfter.Before(end) {
+			earliest[c.Use] = c.NotAfter
 		}
 	}
 	var v Varz
-	if m.source.Complete(&v); v.HTTPSPort != 0 && !first["clients"].IsZero() {
-		first["monitoring"] = first["clients"]
+	if m.source.Complete(&v); v.HTTPSPort != 0 && !earliest["clients"].IsZero() {
+		earliest["monitoring"] = earliest["clients"]
 	}
-	for use, end := range first {
-		s.gauge("certificate_expires_seconds", "Time until a certificate of the server expires, negative if it has.", time.Until(end).Seconds(), labelUse, use)
+	for use, end := range earliest {
+		s.gauge("certificate_expires_seconds", "Time until a certificate of the server expires, negative after expiry.", time.Until(end).Seconds(), labelUse, use)
 	}
 }
 
-// truth is a yes or no as a figure.
-func truth(yes bool) float64 {
+// boolValue returns 1 for true and 0 for false.
+func boolValue(yes bool) float64 {
 	if yes {
 		return 1
 	}

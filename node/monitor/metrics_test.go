@@ -12,8 +12,8 @@ import (
 	"shoal/node"
 )
 
-// scrape returns the figures by their names with labels.
-func (w *watched) scrape(h *Handler) (text string, values map[string]string) {
+// scrape returns the text of /metrics and its values, keyed by name and labels.
+func (w *testSource) scrape(h *Handler) (text string, values map[string]string) {
 	w.t.Helper()
 	r := get(h, "GET", "/metrics")
 	if r.Code != 200 {
@@ -31,12 +31,12 @@ func (w *watched) scrape(h *Handler) (text string, values map[string]string) {
 }
 
 func TestMetrics(t *testing.T) {
-	first := peerOf("a")
+	first := peerOptions("a")
 	first.Cluster.NoGossip = false
-	a := watch(t, first)
-	second := peerOf("b")
+	a := startNode(t, first)
+	second := peerOptions("b")
 	second.Cluster.NoGossip, second.Cluster.Join = false, []string{a.node.ClusterAddr().String()}
-	b := watch(t, second)
+	b := startNode(t, second)
 	b.client(hello + "SUB x 1\r\nPING\r\n")
 	a.eventually("a knows what b subscribes to", func() bool {
 		r := a.node.Routes()
@@ -99,9 +99,9 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestMetricsOfPeersCalledTheSame has two peers with one host name and port, whose figures must not become one.
-func TestMetricsOfPeersCalledTheSame(t *testing.T) {
-	a := watch(t, peerOf("a"))
+// TestMetricsOfPeersWithSameName checks that two peers with the same host name and port get separate series.
+func TestMetricsOfPeersWithSameName(t *testing.T) {
+	a := startNode(t, peerOptions("a"))
 	for _, id := range []string{"X", "Y"} {
 		nc, err := net.Dial("tcp", a.node.ClusterAddr().String())
 		if err != nil {
@@ -125,8 +125,8 @@ func TestMetricsNotStarted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &watched{t: t, node: n, waiting: true, err: errStarting}
+	w := &testSource{t: t, node: n, starting: true, err: errStarting}
 	if _, got := w.scrape(w.handler()); got["shoal_healthy"] != "0" || got["shoal_connections"] != "" {
-		t.Errorf("before the start it says %v", got)
+		t.Errorf("metrics before the start: %v", got)
 	}
 }

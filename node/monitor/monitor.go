@@ -1,6 +1,3 @@
-// Package monitor describes a running node in documents that the tools of NATS already know, field by
-// field. A [Monitor] makes them; a [Handler] serves them over HTTP, as JSON. It writes nothing and changes
-// nothing, and it asks for no password: bind it to an address that only friends can reach.
 package monitor
 
 import (
@@ -10,44 +7,43 @@ import (
 	"shoal/node"
 )
 
-// Source is the node that is looked at, and what is around it. Its methods are called by many goroutines
-// at once.
+// Source provides the monitored node and the state of its process. It must be safe for concurrent use.
 type Source interface {
 	// Node returns the node.
 	Node() *node.Node
-	// Started reports whether the node has begun to serve clients. Before that there is nothing to count.
+	// Started reports whether the node has started to serve clients. There are no statistics before that.
 	Started() bool
-	// Healthy returns nil while the node accepts clients, or why it does not.
+	// Healthy returns nil while the node accepts clients, and the reason otherwise.
 	Healthy() error
-	// Complete fills in what the node itself does not know: where the monitor listens, and what is
-	// known of the configuration.
+	// Complete fills in the fields that the node does not know: the monitoring address and details of the
+	// configuration.
 	Complete(*Varz)
 	// Clusterz describes the cluster as the node sees it. Now may stay empty.
 	Clusterz() Clusterz
-	// LostLogLines returns how many lines the log has lost.
+	// LostLogLines returns the number of log lines that could not be written.
 	LostLogLines() int
 }
 
-// Monitor makes the documents about one node. It may be used by many goroutines at once.
+// Monitor builds the reports about one node. It is safe for concurrent use.
 type Monitor struct {
 	source   Source
-	process  *process
-	requests map[string]*atomic.Int64 // by path, of all Handlers
+	cpu      *cpuSampler
+	requests map[string]*atomic.Int64 // request counters by path, shared by all Handlers
 
 	dashboard dashboard
 }
 
 // New returns a monitor of source.
 func New(source Source) *Monitor {
-	m := &Monitor{source: source, process: newProcess(), requests: map[string]*atomic.Int64{}}
+	m := &Monitor{source: source, cpu: newCPUSampler(), requests: map[string]*atomic.Int64{}}
 	m.dashboard.source = source
-	for path := range pages {
+	for path := range endpoints {
 		m.requests[path] = new(atomic.Int64)
 	}
 	return m
 }
 
-// header is how most documents begin.
+// header holds the fields that most responses begin with.
 type header struct {
 	ServerID string    `json:"server_id"`
 	Now      time.Time `json:"now"`

@@ -26,29 +26,29 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what normally takes microseconds.
-const patience = 30 * time.Second
+// testTimeout limits the wait for events that normally take microseconds.
+const testTimeout = 30 * time.Second
 
-// watched is a node that a test looks at.
-type watched struct {
-	t       *testing.T
-	node    *node.Node
-	cluster Clusterz
-	waiting bool  // it has not started
-	err     error // why it is not healthy
+// testSource is a [Source] for a node under test.
+type testSource struct {
+	t        *testing.T
+	node     *node.Node
+	cluster  Clusterz
+	starting bool  // makes Started report false
+	err      error // returned by Healthy
 	// published is the number of messages that clients have sent.
 	published uint64
 }
 
-func (w *watched) Node() *node.Node   { return w.node }
-func (w *watched) Started() bool      { return !w.waiting }
-func (w *watched) Healthy() error     { return w.err }
-func (w *watched) Clusterz() Clusterz { return w.cluster }
-func (w *watched) LostLogLines() int  { return 3 }
-func (w *watched) Complete(v *Varz)   { v.HTTPHost, v.HTTPPort = "127.0.0.1", 8222 }
+func (w *testSource) Node() *node.Node   { return w.node }
+func (w *testSource) Started() bool      { return !w.starting }
+func (w *testSource) Healthy() error     { return w.err }
+func (w *testSource) Clusterz() Clusterz { return w.cluster }
+func (w *testSource) LostLogLines() int  { return 3 }
+func (w *testSource) Complete(v *Varz)   { v.HTTPHost, v.HTTPPort = "127.0.0.1", 8222 }
 
-// watch runs a node until the test ends.
-func watch(t *testing.T, opts node.Options) *watched {
+// startNode runs a node until the test ends.
+func startNode(t *testing.T, opts node.Options) *testSource {
 	t.Helper()
 	opts.Host, opts.Port = "127.0.0.1", node.RandomPort
 	n, err := node.New(opts)
@@ -59,19 +59,19 @@ func watch(t *testing.T, opts node.Options) *watched {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		defer cancel()
 		if err := n.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
 		}
 	})
-	return &watched{t: t, node: n}
+	return &testSource{t: t, node: n}
 }
 
 var errStarting = errors.New("it is starting")
 
-// peerOf is the options of a node that has others as routes.
-func peerOf(name string, others ...*watched) node.Options {
+// peerOptions returns the options of a node with routes to others.
+func peerOptions(name string, others ...*testSource) node.Options {
 	o := node.Options{ServerName: name, Cluster: node.ClusterOptions{
 		Name: "east", Host: "127.0.0.1", Port: node.RandomPort, NoGossip: true,
 	}}
@@ -81,9 +81,9 @@ func peerOf(name string, others ...*watched) node.Options {
 	return o
 }
 
-// TestWebSocket checks what is told of a WebSocket port and a client there.
+// TestWebSocket checks the reports about the WebSocket port and its client.
 func TestWebSocket(t *testing.T) {
-	n := watch(t, node.Options{WebSocket: &node.WebSocketOptions{Port: node.RandomPort, NoTLS: true, Compression: true}})
+	n := startNode(t, node.Options{WebSocket: &node.WebSocketOptions{Port: node.RandomPort, NoTLS: true, Compression: true}})
 	nc, err := nats.Connect(n.node.WebSocketURL())
 	if err != nil {
 		t.Fatal(err)
@@ -95,22 +95,22 @@ func TestWebSocket(t *testing.T) {
 		"connections.0.lang": "go", "connections.0.ip": "127.0.0.1"})
 }
 
-// client connects and sends what is given, which ends with a PING, and waits for the answer.
-func (w *watched) client(send string) net.Conn {
+// client connects, writes send, which must end with PING, and waits for the PONG.
+func (w *testSource) client(send string) net.Conn {
 	w.t.Helper()
 	nc, err := net.Dial("tcp", w.node.Addr().String())
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(func() { nc.Close() })
-	w.greet(nc, send)
+	w.exchange(nc, send)
 	return nc
 }
 
-// greet sends what is given, which ends with a PING, and waits for the answer.
-func (w *watched) greet(nc net.Conn, send string) {
+// exchange writes send, which must end with PING, and waits for the PONG.
+func (w *testSource) exchange(nc net.Conn, send string) {
 	w.t.Helper()
-	nc.SetDeadline(time.Now().Add(patience))
+	nc.SetDeadline(time.Now().Add(testTimeout))
 	if _, err := nc.Write([]byte(send)); err != nil {
 		w.t.Fatal(err)
 	}
@@ -123,13 +123,13 @@ func (w *watched) greet(nc net.Conn, send string) {
 		got = append(got, b[:n]...)
 	}
 	w.published += uint64(strings.Count(send, "PUB "))
-	w.eventually("what was sent is counted", func() bool { return w.node.Stats().InMsgs == w.published })
+	w.eventually("the published messages are counted", func() bool { return w.node.Stats().InMsgs == w.published })
 }
 
-func (w *watched) handler() *Handler { return NewHandler(New(w)) }
+func (w *testSource) handler() *Handler { return NewHandler(New(w)) }
 
-// get asks for a page and decodes the answer.
-func (w *watched) get(target string) map[string]any {
+// get requests target and decodes the response.
+func (w *testSource) get(target string) map[string]any {
 	w.t.Helper()
 	r := get(w.handler(), "GET", target)
 	if r.Code != http.StatusOK {
@@ -142,8 +142,8 @@ func (w *watched) get(target string) map[string]any {
 	return got
 }
 
-// want compares fields of an answer. A path such as "a.0.b" leads into lists and objects.
-func (w *watched) want(answer map[string]any, fields map[string]any) {
+// want checks fields of a response. A path such as "a.0.b" indexes lists and objects.
+func (w *testSource) want(answer map[string]any, fields map[string]any) {
 	w.t.Helper()
 	for path, want := range fields {
 		var at any = answer
@@ -169,9 +169,9 @@ func (w *watched) want(answer map[string]any, fields map[string]any) {
 	}
 }
 
-func (w *watched) eventually(what string, ok func() bool) {
+func (w *testSource) eventually(what string, ok func() bool) {
 	w.t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			w.t.Fatalf("not reached: %s", what)
 		}
@@ -187,7 +187,7 @@ func get(h http.Handler, method, target string) *httptest.ResponseRecorder {
 const hello = `CONNECT {"verbose":false,"name":"one","lang":"test","version":"1.2"}` + "\r\n"
 
 func TestVarz(t *testing.T) {
-	n := watch(t, node.Options{ServerName: "n1", Tags: []string{"blue"}, PingInterval: time.Minute})
+	n := startNode(t, node.Options{ServerName: "n1", Tags: []string{"blue"}, PingInterval: time.Minute})
 	n.client(hello + "SUB x 1\r\nPUB x 2\r\nhi\r\nPING\r\n")
 	h := n.handler()
 	get(h, "GET", "/varz")
@@ -225,7 +225,7 @@ func TestVarz(t *testing.T) {
 	}
 }
 
-// TestAuthRequired asks servers that let in different people.
+// TestAuthRequired checks auth_required with different authenticators.
 func TestAuthRequired(t *testing.T) {
 	users := func(c auth.Config) *auth.Users {
 		t.Helper()
@@ -243,14 +243,14 @@ func TestAuthRequired(t *testing.T) {
 		want          string
 	}{
 		{"a user", users(auth.Config{User: "u", Password: "p"}), "true"},
-		{"users, who are one of them otherwise", users(auth.Config{Users: list, NoAuthUser: "u"}), "true"},
-		{"a system user, and everybody", auth.NewBesides(system, nil), "<nil>"},
+		{"users with a default user", users(auth.Config{Users: list, NoAuthUser: "u"}), "true"},
+		{"a system user on an open server", auth.NewBesides(system, nil), "<nil>"},
 		{"a system user, and guests", users(auth.Config{Users: []auth.User{
 			{Name: "admin", Password: "a", Account: node.SystemAccount}, {Name: node.GlobalAccount},
 		}, NoAuthUser: node.GlobalAccount}), "<nil>"},
 		{"a system user, and users", auth.NewBesides(system, users(auth.Config{Users: list})), "true"},
 	} {
-		w := watch(t, node.Options{Authenticator: tt.authenticator})
+		w := startNode(t, node.Options{Authenticator: tt.authenticator})
 		if got := fmt.Sprint(w.get("/varz")["auth_required"]); got != tt.want {
 			t.Errorf("%s: auth_required is %s, want %s", tt.name, got, tt.want)
 		}
@@ -262,7 +262,7 @@ func TestNotStarted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &watched{t: t, node: n, waiting: true, err: errStarting}
+	w := &testSource{t: t, node: n, starting: true, err: errStarting}
 	varz := w.get("/varz")
 	w.want(varz, map[string]any{"connections": 0})
 	if start, err := time.Parse(time.RFC3339Nano, fmt.Sprint(varz["start"])); err != nil || time.Since(start) > time.Hour {
@@ -274,8 +274,8 @@ func TestNotStarted(t *testing.T) {
 }
 
 func TestMesh(t *testing.T) {
-	a := watch(t, peerOf("a"))
-	b := watch(t, peerOf("b", a))
+	a := startNode(t, peerOptions("a"))
+	b := startNode(t, peerOptions("b", a))
 	b.client(hello + "SUB x.* 1\r\nSUB work q 2\r\nPING\r\n")
 	a.eventually("a knows what b subscribes to", func() bool {
 		r := a.node.Routes()
@@ -316,11 +316,11 @@ func TestMesh(t *testing.T) {
 }
 
 func TestConnz(t *testing.T) {
-	n := watch(t, node.Options{})
+	n := startNode(t, node.Options{})
 	n.client(hello + "SUB x.* 7\r\nSUB work q 8\r\nUNSUB 8 5\r\nPUB x.1 2\r\nhi\r\nPING\r\n")
 	gone := n.client("PING\r\n")
 	gone.Close()
-	n.eventually("one has gone", func() bool { return n.node.Stats().Connections == 1 })
+	n.eventually("one client has disconnected", func() bool { return n.node.Stats().Connections == 1 })
 	n.want(n.get("/connz"), map[string]any{
 		"server_id": n.node.ID(), "num_connections": 1, "total": 1, "offset": 0, "limit": 1024,
 		"connections.0.kind": "Client", "connections.0.type": "nats", "connections.0.ip": "127.0.0.1",
@@ -361,7 +361,7 @@ func TestTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := watch(t, node.Options{TLS: &node.TLSOptions{Config: source.Config, HandshakeFirst: true}})
+	n := startNode(t, node.Options{TLS: &node.TLSOptions{Config: source.Config, HandshakeFirst: true}})
 	pair, err := tls.LoadX509KeyPair(server.CertFile, server.KeyFile)
 	if err != nil {
 		t.Fatal(err)
@@ -371,7 +371,7 @@ func TestTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	n.greet(nc, hello+"PING\r\n")
+	n.exchange(nc, hello+"PING\r\n")
 	n.want(n.get("/varz"), map[string]any{
 		"tls_required": true, "tls_verify": true, "tls_cert_not_after": pair.Leaf.NotAfter.Format(time.RFC3339),
 	})
@@ -384,7 +384,7 @@ func TestTLS(t *testing.T) {
 }
 
 func TestSubsz(t *testing.T) {
-	n := watch(t, node.Options{})
+	n := startNode(t, node.Options{})
 	n.client(hello + "SUB x.* 7\r\nSUB work q 8\r\nPUB x.1 2\r\nhi\r\nPUB x.1 2\r\nhi\r\nPUB x.1 2\r\nhi\r\nPING\r\n")
 	n.want(n.get("/subsz"), map[string]any{
 		"num_subscriptions": 2, "num_inserts": 2, "num_removes": 0, "num_matches": 3, "max_fanout": 1, "avg_fanout": 1,
@@ -399,7 +399,7 @@ func TestSubsz(t *testing.T) {
 }
 
 func TestAccounts(t *testing.T) {
-	n := watch(t, node.Options{Accounts: []node.AccountOptions{
+	n := startNode(t, node.Options{Accounts: []node.AccountOptions{
 		{
 			Name:     "A",
 			Exports:  []node.Export{{Subject: "s.>"}, {Subject: "q.*", Service: true, Accounts: []string{"B"}}},
@@ -435,14 +435,14 @@ func TestAccounts(t *testing.T) {
 }
 
 func TestClusterz(t *testing.T) {
-	n := watch(t, node.Options{})
+	n := startNode(t, node.Options{})
 	n.want(n.get("/clusterz"), map[string]any{"gossip": "<nil>", "members": "[]", "degraded": "[]", "drift": "[]"})
 	n.cluster = Clusterz{ServerID: "ID", Gossip: &Gossip{Joined: true, Alive: 2}, Members: []Member{{ID: "PEER", Name: "n2"}}}
 	n.want(n.get("/clusterz"), map[string]any{"server_id": "ID", "gossip.alive": 2, "members.0.name": "n2", "members.0.has_route": false})
 }
 
-func TestAbsent(t *testing.T) {
-	n := watch(t, node.Options{})
+func TestUnsupportedFeatures(t *testing.T) {
+	n := startNode(t, node.Options{})
 	n.want(n.get("/leafz"), map[string]any{"leafnodes": 0, "leafs": "[]", "server_id": n.node.ID()})
 	n.want(n.get("/gatewayz"), map[string]any{"outbound_gateways": "map[]", "inbound_gateways": "map[]"})
 	n.want(n.get("/jsz"), map[string]any{"disabled": true, "api.total": 0, "streams": 0, "server_id": n.node.ID()})
@@ -455,10 +455,10 @@ func TestAbsent(t *testing.T) {
 }
 
 func TestHealthz(t *testing.T) {
-	n := watch(t, node.Options{})
-	sick := watched{t: t, node: n.node, err: errors.New("shutting down")}
+	n := startNode(t, node.Options{})
+	unhealthy := testSource{t: t, node: n.node, err: errors.New("shutting down")}
 	for _, c := range []struct {
-		of     *watched
+		of     *testSource
 		target string
 		status int
 		body   string
@@ -471,10 +471,10 @@ func TestHealthz(t *testing.T) {
 		{n, "/healthz?details=perhaps", 400, `details: "perhaps" is not true or false, 1 or 0` + "\n"},
 		{n, "/healthz?stream=S", 400, `{"status":"error","error":"stream: needs account as well"}`},
 		{n, "/healthz?account=A&consumer=C", 400, `{"status":"error","error":"consumer: needs stream as well"}`},
-		{&sick, "/healthz", 503, `{"status":"unavailable","error":"shutting down"}`},
-		{&sick, "/healthz?js-server-only=true", 503, `{"status":"unavailable","error":"shutting down"}`},
-		{&sick, "/healthz?js-enabled-only=true", 200, `{"status":"ok"}`},
-		{&sick, "/healthz?details=1", 503, `{"status":"unavailable","errors":[{"type":"CONNECTION","error":"shutting down"}]}`},
+		{&unhealthy, "/healthz", 503, `{"status":"unavailable","error":"shutting down"}`},
+		{&unhealthy, "/healthz?js-server-only=true", 503, `{"status":"unavailable","error":"shutting down"}`},
+		{&unhealthy, "/healthz?js-enabled-only=true", 200, `{"status":"ok"}`},
+		{&unhealthy, "/healthz?details=1", 503, `{"status":"unavailable","errors":[{"type":"CONNECTION","error":"shutting down"}]}`},
 	} {
 		if r := get(c.of.handler(), "GET", c.target); r.Code != c.status || r.Body.String() != c.body {
 			t.Errorf("%s: got %d %s, want %d %s", c.target, r.Code, r.Body, c.status, c.body)
@@ -482,8 +482,8 @@ func TestHealthz(t *testing.T) {
 	}
 }
 
-func TestPages(t *testing.T) {
-	n := watch(t, node.Options{ServerName: "<b>"})
+func TestEndpoints(t *testing.T) {
+	n := startNode(t, node.Options{ServerName: "<b>"})
 	h := n.handler()
 	tests := []struct {
 		method, target string
@@ -496,19 +496,19 @@ func TestPages(t *testing.T) {
 		{"GET", "/nope", 404, ""},
 		{"GET", "/varz/", 404, ""},
 		{"GET", "/raftz", 404, "no Raft groups"},
-		{"GET", "/stacksz", 200, "TestPages"},
-		{"GET", "/connz?sort=speed", 400, `sort: "speed" is none of bytes_from, bytes_to, cid,`},
-		{"GET", "/connz?sort=stop", 400, "sort: stop is only for connections that have ended"},
+		{"GET", "/stacksz", 200, "TestEndpoints"},
+		{"GET", "/connz?sort=speed", 400, `sort: "speed" is not one of bytes_from, bytes_to, cid,`},
+		{"GET", "/connz?sort=stop", 400, "sort: stop is only for closed connections"},
 		{"GET", "/connz?sort=reason&state=any", 400, "sort: reason is only for"},
 		{"GET", "/connz?filter_subject=x", 400, "filter_subject: needs acc"},
 		{"GET", "/connz?auth=perhaps", 400, `auth: "perhaps" is not true or false`},
 		{"GET", "/connz?subs=x", 400, `subs: "x" is not`},
 		{"GET", "/connz?offset=x", 400, `offset: "x" is not a whole number`},
 		{"GET", "/connz?limit=1e3", 400, `limit: "1e3" is not a whole number`},
-		{"GET", "/connz?cid=-1", 400, `cid: "-1" is not the number of a connection`},
+		{"GET", "/connz?cid=-1", 400, `cid: "-1" is not a connection ID`},
 		{"GET", "/connz?state=ajar", 400, `state: "ajar" is not open, closed or any`},
 		{"GET", "/routez?subs=x", 400, `subs: "x" is not`},
-		{"GET", "/subsz?test=a.*", 400, `test: "a.*" is not a subject to publish to`},
+		{"GET", "/subsz?test=a.*", 400, `test: "a.*" is not a valid publish subject`},
 		{"GET", "/subsz?subs=detail", 400, `subs: "detail" is not`},
 		{"GET", "/accountz?acc=nobody", 400, `acc: there is no account "nobody"`},
 		{"GET", "/accstatz?unused=2", 400, `unused: "2" is not`},
@@ -530,20 +530,20 @@ func TestUptime(t *testing.T) {
 		181*time.Hour + 49*time.Minute + 13*time.Second: "7d13h49m13s",
 		(367*24 + 1) * time.Hour:                        "1y2d1h0m0s",
 	} {
-		if got := uptime(d); got != want {
+		if got := formatUptime(d); got != want {
 			t.Errorf("uptime(%v) = %s, want %s", d, got, want)
 		}
 	}
 }
 
-func TestProcessorLoad(t *testing.T) {
-	p := newProcess()
+func TestCPULoad(t *testing.T) {
+	p := newCPUSampler()
 	first := p.cpuPercent(p.wall.Add(sampleInterval / 2))
 	if first != 0 {
 		t.Errorf("half an interval gave a sample of %v", first)
 	}
-	for end := processorTime() + 50*time.Millisecond; processorTime() < end; {
-		// Burn enough processor time for the sample to show it.
+	for end := cpuTime() + 50*time.Millisecond; cpuTime() < end; {
+		// Burn enough CPU time for the sample to show it.
 	}
 	if load := p.cpuPercent(p.wall.Add(sampleInterval)); load < 4 {
 		t.Errorf("50 ms within a second are a load of %v", load)

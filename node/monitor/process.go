@@ -12,36 +12,36 @@ import (
 	"time"
 )
 
-// sampleInterval is the shortest span that the processor load is averaged over: a tool that asks
-// every few milliseconds would otherwise read the load of its own question.
+// sampleInterval is the shortest period over which the CPU load is averaged. Without it, a tool that polls
+// every few milliseconds would measure its own requests.
 const sampleInterval = time.Second
 
-// process measures the processor load of this process from one question to the next.
-type process struct {
+// cpuSampler measures the CPU load of this process between requests.
+type cpuSampler struct {
 	mu      sync.Mutex // guards the fields below
 	wall    time.Time
 	used    time.Duration
 	percent float64
 }
 
-func newProcess() *process {
-	return &process{wall: time.Now(), used: processorTime()}
+func newCPUSampler() *cpuSampler {
+	return &cpuSampler{wall: time.Now(), used: cpuTime()}
 }
 
 // cpuPercent returns the load since the previous sample; one busy core is 100.
-func (p *process) cpuPercent(now time.Time) float64 {
+func (p *cpuSampler) cpuPercent(now time.Time) float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if elapsed := now.Sub(p.wall); elapsed >= sampleInterval {
-		used := processorTime()
+		used := cpuTime()
 		p.percent = math.Round(1000*float64(used-p.used)/float64(elapsed)) / 10
 		p.wall, p.used = now, used
 	}
 	return p.percent
 }
 
-// processorTime is the time that this process has spent on processors.
-func processorTime() time.Duration {
+// cpuTime returns the user and system CPU time of this process.
+func cpuTime() time.Duration {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
 		return 0
@@ -49,7 +49,7 @@ func processorTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// gitCommit returns the commit that the program was built from, if it knows.
+// gitCommit returns the commit that the program was built from, or "" if it is unknown.
 var gitCommit = sync.OnceValue(func() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -63,7 +63,7 @@ var gitCommit = sync.OnceValue(func() string {
 	return ""
 })
 
-// memoryLimit returns the limit that the Go runtime was given, 0 if it was given none.
+// memoryLimit returns the memory limit of the Go runtime, or 0 if there is none.
 func memoryLimit() int64 {
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		return limit
@@ -71,8 +71,8 @@ func memoryLimit() int64 {
 	return 0
 }
 
-// residentMemory returns the bytes of memory that the process occupies. Where the kernel does not
-// tell, it is what the Go runtime has obtained.
+// residentMemory returns the resident set size in bytes. If the kernel does not report it, it returns the
+// memory that the Go runtime has obtained.
 func residentMemory() int64 {
 	if statm, err := os.ReadFile("/proc/self/statm"); err == nil {
 		if fields := strings.Fields(string(statm)); len(fields) > 1 {

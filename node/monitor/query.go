@@ -9,7 +9,7 @@ import (
 	"shoal/node"
 )
 
-// query are the parameters of a request. The first one that is wrong is in err.
+// query parses the parameters of a request. It keeps the first error in err.
 type query struct {
 	values url.Values
 	err    error
@@ -17,10 +17,10 @@ type query struct {
 
 func (q *query) text(name string) string { return q.values.Get(name) }
 
-// fail notes what is wrong with a parameter.
-func (q *query) fail(name, what string) {
+// fail records that a parameter is invalid. expected describes the valid values.
+func (q *query) fail(name, expected string) {
 	if q.err == nil {
-		q.err = fmt.Errorf("%s: %.40q is not %s", name, q.text(name), what)
+		q.err = fmt.Errorf("%s: %.40q is not %s", name, q.text(name), expected)
 	}
 }
 
@@ -35,7 +35,7 @@ func (q *query) flag(name string) bool {
 	return yes
 }
 
-// number returns a whole number, 0 if there is none.
+// number returns an integer parameter, or 0 if it is absent.
 func (q *query) number(name string) int {
 	if q.text(name) == "" {
 		return 0
@@ -47,7 +47,7 @@ func (q *query) number(name string) int {
 	return n
 }
 
-// detail reads what is asked about subscriptions: their subjects, or everything about them.
+// detail parses a parameter that requests either the subjects or the full records of subscriptions.
 func (q *query) detail(name string) (subjects, all bool) {
 	if strings.EqualFold(q.text(name), "detail") {
 		return false, true
@@ -70,7 +70,7 @@ func (q *query) connz() (o ConnzOptions) {
 	if text := q.text("cid"); text != "" {
 		var err error
 		if o.CID, err = strconv.ParseUint(text, 10, 64); err != nil {
-			q.fail("cid", "the number of a connection")
+			q.fail("cid", "a connection ID")
 		}
 	}
 	switch strings.ToLower(q.text("state")) {

@@ -6,20 +6,20 @@ import (
 	"shoal/wire"
 )
 
-// RoutezOptions are what is asked about routes.
+// RoutezOptions are the parameters of /routez.
 type RoutezOptions struct {
-	// Subscriptions asks for the subjects that peers are interested in, SubscriptionsDetail for all about
-	// that.
+	// Subscriptions includes the subjects that peers are interested in. SubscriptionsDetail includes full
+	// subscription records.
 	Subscriptions       bool `json:"subscriptions"`
 	SubscriptionsDetail bool `json:"subscriptions_detail"`
 }
 
-// Routez is the answer of /routez.
+// Routez is the response of /routez.
 type Routez struct {
 	ServerID   string    `json:"server_id"`
 	ServerName string    `json:"server_name"`
 	Now        time.Time `json:"now"`
-	// Import and Export are what this server restricts, nil if it does not.
+	// Import and Export are this server's route permissions. Nil means unrestricted.
 	Import    *wire.SubjectPermission `json:"import,omitempty"`
 	Export    *wire.SubjectPermission `json:"export,omitempty"`
 	NumRoutes int                     `json:"num_routes"`
@@ -47,15 +47,15 @@ type Route struct {
 	OutBytes      uint64    `json:"out_bytes"`
 	Subscriptions int       `json:"subscriptions"`
 
-	Import      *wire.SubjectPermission `json:"import,omitempty"` // what the other server restricts
+	Import      *wire.SubjectPermission `json:"import,omitempty"` // the peer's route permissions
 	Export      *wire.SubjectPermission `json:"export,omitempty"`
 	Subjects    []string                `json:"subscriptions_list,omitempty"`
 	Detail      []Subscription          `json:"subscriptions_list_detail,omitempty"`
-	Account     string                  `json:"account,omitempty"` // the only one that it is for
+	Account     string                  `json:"account,omitempty"` // set if the route is dedicated to one account
 	Compression string                  `json:"compression"`
-	// The rest is not in the answers of nats-server.
-	Shoal        bool `json:"shoal"`        // whether the other server is a shoal node
-	Synchronized bool `json:"synchronized"` // whether all that it subscribes to is known here
+	// The fields below are extensions that nats-server does not have.
+	Shoal        bool `json:"shoal"`        // whether the peer is a shoal node
+	Synchronized bool `json:"synchronized"` // whether all of the peer's interest has arrived
 }
 
 // Routez describes the connections to other servers.
@@ -79,9 +79,9 @@ func (m *Monitor) Routez(o RoutezOptions) Routez {
 			Port:          r.Port,
 			Start:         r.Start.UTC(),
 			LastActivity:  r.LastActivity.UTC(),
-			RTT:           roundTrip(r.RTT),
-			Uptime:        uptime(now.Sub(r.Start)),
-			Idle:          uptime(now.Sub(r.LastActivity)),
+			RTT:           formatRTT(r.RTT),
+			Uptime:        formatUptime(now.Sub(r.Start)),
+			Idle:          formatUptime(now.Sub(r.LastActivity)),
 			Pending:       r.Pending,
 			InMsgs:        r.InMsgs,
 			OutMsgs:       r.OutMsgs,
@@ -95,7 +95,7 @@ func (m *Monitor) Routez(o RoutezOptions) Routez {
 			Shoal:         r.Shoal,
 			Synchronized:  r.Synchronized,
 		}
-		v.Subjects, v.Detail = subscribed(r.Subscribed, o.SubscriptionsDetail)
+		v.Subjects, v.Detail = describeSubscriptions(r.Subscribed, o.SubscriptionsDetail)
 		z.Routes = append(z.Routes, v)
 	}
 	z.NumRoutes = len(z.Routes)

@@ -8,8 +8,8 @@ import (
 	"runtime/pprof"
 )
 
-// Expvarz is the answer of /debug/vars: what the standard library's expvar publishes, but for the
-// arguments of the process, which may hold secrets.
+// Expvarz is the response of /debug/vars. It has the variables of package expvar, except the command-line
+// arguments, which may hold secrets.
 type Expvarz struct {
 	Cmdline  []string         `json:"cmdline"` // the name of the program
 	Memstats runtime.MemStats `json:"memstats"`
@@ -22,15 +22,15 @@ func (m *Monitor) Expvarz() *Expvarz {
 	return z
 }
 
-// stacksz shows where every goroutine is.
+// stacksz serves the stack traces of all goroutines.
 func (h *Handler) stacksz(w http.ResponseWriter, r *http.Request) {
 	var stacks bytes.Buffer
-	// In this form goroutines that are at the same place are shown once, however many there are.
-	err := h.inTurn(r, func() { _ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) })
+	// Debug level 1 prints identical stacks only once.
+	err := h.schedule(r, func() { _ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) })
 	if err != nil {
-		return // nobody is there
+		return // the client disconnected
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	h.unread.write(w, hostOf(r), http.StatusOK, stacks.Bytes())
+	h.backlog.write(w, hostOf(r), http.StatusOK, stacks.Bytes())
 }

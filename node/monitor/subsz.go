@@ -8,45 +8,45 @@ import (
 	"shoal/subjects"
 )
 
-// SubszOptions are what is asked about subscriptions.
+// SubszOptions are the parameters of /subsz.
 type SubszOptions struct {
-	// Subscriptions asks for a list of them.
+	// Subscriptions includes the list of subscriptions.
 	Subscriptions bool `json:"subscriptions"`
-	// Offset and Limit are the part of the list that is wanted; a Limit below 1 is 1024.
+	// Offset and Limit select a page of the list. A Limit below 1 means 1024.
 	Offset int `json:"offset"`
 	Limit  int `json:"limit"`
-	// Account is the only account that is wanted.
+	// Account, if set, selects a single account.
 	Account string `json:"account,omitempty"`
-	// Test is a subject without wildcards. The list has those that a message on it matches.
+	// Test, if set, selects the subscriptions that match this literal subject.
 	Test string `json:"test,omitempty"`
 }
 
-// Subsz is the answer of /subsz.
+// Subsz is the response of /subsz.
 type Subsz struct {
 	header
 	SublistStats
-	Total         int            `json:"total"` // of the list in all its parts
+	Total         int            `json:"total"` // length of the list across all pages
 	Offset        int            `json:"offset"`
 	Limit         int            `json:"limit"`
 	Subscriptions []Subscription `json:"subscriptions_list,omitempty"`
 }
 
-// SublistStats describe how messages find subscriptions.
+// SublistStats are the statistics of the subscription index.
 type SublistStats struct {
-	Subscriptions int     `json:"num_subscriptions"` // of clients and of peers
-	Cached        int     `json:"num_cache"`         // subjects whose receivers publishers remember
+	Subscriptions int     `json:"num_subscriptions"` // includes the interest of peers
+	Cached        int     `json:"num_cache"`         // subjects in the publishers' caches
 	Inserts       uint64  `json:"num_inserts"`
 	Removes       uint64  `json:"num_removes"`
-	Matches       uint64  `json:"num_matches"`    // messages whose receivers were wanted
-	HitRate       float64 `json:"cache_hit_rate"` // share of those that were remembered
-	MaxFanOut     uint64  `json:"max_fanout"`     // most receivers of a message
-	MeanFanOut    float64 `json:"avg_fanout"`     // receivers of a message on average
+	Matches       uint64  `json:"num_matches"`    // receiver lookups
+	HitRate       float64 `json:"cache_hit_rate"` // fraction of lookups served from a cache
+	MaxFanOut     uint64  `json:"max_fanout"`     // largest number of receivers of a message
+	MeanFanOut    float64 `json:"avg_fanout"`     // average number of receivers of a message
 }
 
 // Subscription describes a subscription.
 type Subscription struct {
 	Account    string `json:"account,omitempty"`
-	AccountTag string `json:"account_tag,omitempty"` // the same, as tools expect it
+	AccountTag string `json:"account_tag,omitempty"` // same as Account; tools expect both
 	Subject    string `json:"subject"`
 	Queue      string `json:"qgroup,omitempty"`
 	SID        string `json:"sid"`
@@ -58,7 +58,7 @@ type Subscription struct {
 // Subsz describes subscriptions.
 func (m *Monitor) Subsz(o SubszOptions) (Subsz, error) {
 	if o.Test != "" && (!subjects.Publishable(o.Test) || subjects.HasWildcard(o.Test)) {
-		return Subsz{}, fmt.Errorf("test: %.40q is not a subject to publish to", o.Test)
+		return Subsz{}, fmt.Errorf("test: %.40q is not a valid publish subject", o.Test)
 	}
 	z := Subsz{header: m.header(), Offset: max(o.Offset, 0), Limit: o.Limit}
 	if z.Limit <= 0 {
@@ -83,7 +83,7 @@ func (m *Monitor) Subsz(o SubszOptions) (Subsz, error) {
 	return z, nil
 }
 
-// sublist describes how messages find subscriptions in an account, or in all if it is empty.
+// sublist returns the index statistics of an account, or of all accounts if account is empty.
 func (m *Monitor) sublist(account string) SublistStats {
 	n := m.source.Node()
 	index := n.Index(account)
@@ -94,7 +94,7 @@ func (m *Monitor) sublist(account string) SublistStats {
 		Removes:       index.Removed,
 	}
 	if account != "" {
-		return z // the rest is only known of all
+		return z // the other statistics are not kept per account
 	}
 	stats := n.Stats()
 	if z.Matches = stats.FanOut.Count(); z.Matches > 0 {
@@ -111,8 +111,9 @@ func subscription(s *node.Subscription) Subscription {
 	}
 }
 
-// subscribed describes subscriptions of one connection, by all that is known or only by subject.
-func subscribed(list []node.Subscription, all bool) (names []string, detail []Subscription) {
+// describeSubscriptions returns the full records of the subscriptions if all is set, and their subjects
+// otherwise.
+func describeSubscriptions(list []node.Subscription, all bool) (names []string, detail []Subscription) {
 	if all {
 		detail = make([]Subscription, len(list))
 		for i := range list {

@@ -11,11 +11,11 @@ import (
 	"shoal/node"
 )
 
-// Varz is the answer of /varz.
+// Varz is the response of /varz.
 type Varz struct {
 	ServerID         string        `json:"server_id"`
 	ServerName       string        `json:"server_name"`
-	Version          string        `json:"version"` // whose protocol it speaks, as tools compare it
+	Version          string        `json:"version"` // the compatible nats-server version, which tools compare
 	ShoalVersion     string        `json:"shoal_version"`
 	Proto            int           `json:"proto"`
 	GitCommit        string        `json:"git_commit,omitempty"`
@@ -39,15 +39,15 @@ type Varz struct {
 	MaxControlLine   int           `json:"max_control_line"`
 	MaxPayload       int           `json:"max_payload"`
 	MaxPending       int           `json:"max_pending"`
-	Cluster          ClusterVarz   `json:"cluster"` // empty for a node that stays alone
+	Cluster          ClusterVarz   `json:"cluster"` // empty for a standalone node
 
-	// What this node does not do is still there for tools that expect the key, as an empty object.
+	// Unsupported features appear as empty objects, because tools expect the keys.
 	Gateway   struct{} `json:"gateway"`
 	Leaf      struct{} `json:"leaf"`
 	MQTT      struct{} `json:"mqtt"`
 	JetStream struct{} `json:"jetstream"`
 
-	WebSocket WebSocketVarz `json:"websocket"` // empty for a node that has none
+	WebSocket WebSocketVarz `json:"websocket"` // empty if WebSocket is disabled
 
 	TLSTimeout       float64           `json:"tls_timeout"` // seconds
 	WriteDeadline    time.Duration     `json:"write_deadline"`
@@ -62,13 +62,13 @@ type Varz struct {
 	Connections      uint64            `json:"connections"`
 	TotalConnections uint64            `json:"total_connections"`
 	Routes           int               `json:"routes"`  // connections to other servers
-	Remotes          int               `json:"remotes"` // other servers that are connected
+	Remotes          int               `json:"remotes"` // connected peers
 	LeafNodes        int               `json:"leafnodes"`
-	InMsgs           uint64            `json:"in_msgs"` // from clients and other servers
+	InMsgs           uint64            `json:"in_msgs"` // messages from clients and peers
 	InBytes          uint64            `json:"in_bytes"`
 	InClientMsgs     uint64            `json:"in_client_msgs"`
 	InClientBytes    uint64            `json:"in_client_bytes"`
-	OutMsgs          uint64            `json:"out_msgs"` // to clients and other servers
+	OutMsgs          uint64            `json:"out_msgs"` // messages to clients and peers
 	OutBytes         uint64            `json:"out_bytes"`
 	OutClientMsgs    uint64            `json:"out_client_msgs"`
 	OutClientBytes   uint64            `json:"out_client_bytes"`
@@ -87,7 +87,7 @@ type Varz struct {
 	CertNotAfter     time.Time         `json:"tls_cert_not_after,omitzero"`
 }
 
-// ClusterVarz is how a node listens for other servers.
+// ClusterVarz describes the cluster port.
 type ClusterVarz struct {
 	Name        string   `json:"name,omitempty"`
 	Host        string   `json:"addr,omitempty"`
@@ -97,11 +97,11 @@ type ClusterVarz struct {
 	TLSTimeout  float64  `json:"tls_timeout,omitempty"`  // seconds
 	TLSRequired bool     `json:"tls_required,omitempty"`
 	PoolSize    int      `json:"pool_size,omitempty"`
-	// WriteDeadline is 0 if it is that for clients.
+	// WriteDeadline is 0 if routes use the same deadline as clients.
 	WriteDeadline time.Duration `json:"write_deadline,omitempty"`
 }
 
-// ByKind are numbers of connections.
+// ByKind counts connections by kind.
 type ByKind struct {
 	Clients  uint64 `json:"clients"`
 	Routes   uint64 `json:"routes"`
@@ -141,7 +141,7 @@ func (m *Monitor) Varz() Varz {
 		MaxProcs:         runtime.GOMAXPROCS(0),
 		MemLimit:         memoryLimit(),
 		Mem:              residentMemory(),
-		CPU:              m.process.cpuPercent(now),
+		CPU:              m.cpu.cpuPercent(now),
 		Tags:             opts.Tags,
 		Metadata:         opts.Metadata,
 		SystemAccount:    opts.SystemAccount,
@@ -163,14 +163,14 @@ func (m *Monitor) Varz() Varz {
 		}
 		v.ConnectURLs, v.WSConnectURLs = n.ConnectURLs(), n.WebSocketConnectURLs()
 	}
-	v.count(n.Stats())
-	v.Uptime = uptime(now.Sub(v.Start))
+	v.setStats(n.Stats())
+	v.Uptime = formatUptime(now.Sub(v.Start))
 	m.source.Complete(&v)
 	return v
 }
 
-// count fills in the figures of a node.
-func (v *Varz) count(s node.Stats) {
+// setStats copies the node's statistics into v.
+func (v *Varz) setStats(s node.Stats) {
 	v.Start = s.Start.UTC()
 	v.ConfigLoaded = v.Start
 	v.Connections, v.TotalConnections = s.Connections, s.TotalConnections
@@ -212,7 +212,7 @@ func (m *Monitor) cluster(n *node.Node, opts *node.Options) ClusterVarz {
 	return v
 }
 
-// tlsTimeout returns what bounds a handshake, in seconds.
+// tlsTimeout returns the handshake timeout in seconds.
 func tlsTimeout(t *node.TLSOptions) float64 {
 	if t != nil && t.Timeout > 0 {
 		return t.Timeout.Seconds()
@@ -220,7 +220,7 @@ func tlsTimeout(t *node.TLSOptions) float64 {
 	return node.DefaultTLSTimeout.Seconds()
 }
 
-// notAfter returns when the first certificate expires, zero if that is not known.
+// notAfter returns the expiry time of the first certificate, or zero if it is unknown.
 func notAfter(config *tls.Config) time.Time {
 	if len(config.Certificates) == 0 || config.Certificates[0].Leaf == nil {
 		return time.Time{}
@@ -236,8 +236,8 @@ func portOf(addr net.Addr) int {
 	return 0
 }
 
-// uptime writes a duration as monitoring tools parse it: 1y2d3h4m5s without its leading zero units.
-func uptime(d time.Duration) string {
+// formatUptime formats d as monitoring tools expect: 1y2d3h4m5s, without leading zero units.
+func formatUptime(d time.Duration) string {
 	seconds := int64(d / time.Second)
 	var b strings.Builder
 	for _, unit := range []struct {

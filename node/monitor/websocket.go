@@ -8,7 +8,7 @@ import (
 	"shoal/node"
 )
 
-// WebSocketVarz is what /varz says about the port for WebSocket clients.
+// WebSocketVarz describes the WebSocket port.
 type WebSocketVarz struct {
 	Host             string        `json:"host,omitempty"`
 	Port             int           `json:"port,omitempty"`
@@ -23,7 +23,7 @@ type WebSocketVarz struct {
 	CertNotAfter     time.Time     `json:"tls_cert_not_after,omitzero"`
 }
 
-// webSocket describes the port by its options, which are nil if there is none.
+// webSocket describes the WebSocket port. o is nil if the port is disabled.
 func webSocket(o *node.WebSocketOptions) WebSocketVarz {
 	if o == nil {
 		return WebSocketVarz{}

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// reader is the other side of an answer. It reads as long as it gets something from more.
+// reader is a fake HTTP client. It reads one chunk for each receive from more.
 type reader struct {
 	header http.Header
 	read   int // bytes
 	more   chan struct{}
 	once   sync.Once
 	cut    chan struct{} // closed by a deadline in the past
-	// deadlines are those that were set before each chunk.
+	// deadlines records the deadline of each chunk.
 	deadlines []time.Time
 }
 
@@ -42,38 +42,38 @@ func (r *reader) Write(b []byte) (int, error) {
 		r.read += len(b)
 		return len(b), nil
 	case <-r.cut:
-		return 0, errors.New("the time is over")
+		return 0, errors.New("deadline exceeded")
 	}
 }
 
-// TestReaderHasTime checks that whoever goes on reading is given more time.
-func TestReaderHasTime(t *testing.T) {
-	var u unread
+// TestDeadlinePerChunk checks that the deadline is extended while the client keeps reading.
+func TestDeadlinePerChunk(t *testing.T) {
+	var b backlog
 	r := newReader()
 	close(r.more)
-	const size = 10*longAnswer + 1
-	u.write(r, "a", http.StatusOK, make([]byte, size))
+	const size = 10*largeResponse + 1
+	b.write(r, "a", http.StatusOK, make([]byte, size))
 	if r.read != size || len(r.deadlines) != 11 {
 		t.Errorf("%d bytes with %d deadlines", r.read, len(r.deadlines))
 	}
-	if u.size != 0 || len(u.answers) != 0 {
-		t.Errorf("afterwards there are %d bytes in %d answers", u.size, len(u.answers))
+	if b.size != 0 || len(b.responses) != 0 {
+		t.Errorf("afterwards there are %d bytes in %d responses", b.size, len(b.responses))
 	}
 }
 
-// TestMostUnreadEnds checks who has to make room.
-func TestMostUnreadEnds(t *testing.T) {
-	var u unread
+// TestLargestBacklogIsAborted checks which response is aborted when the backlog is full.
+func TestLargestBacklogIsAborted(t *testing.T) {
+	var b backlog
 	var running sync.WaitGroup
-	body := make([]byte, maxUnread/8)
+	body := make([]byte, maxBacklog/8)
 	begin := func(host string) *reader {
 		t.Helper()
 		r := newReader()
-		before := u.count()
-		running.Go(func() { u.write(r, host, http.StatusOK, body) })
-		for deadline := time.Now().Add(patience); u.count() == before; time.Sleep(time.Millisecond) {
+		before := b.count()
+		running.Go(func() { b.write(r, host, http.StatusOK, body) })
+		for deadline := time.Now().Add(testTimeout); b.count() == before; time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
-				t.Fatal("an answer does not begin")
+				t.Fatal("the response did not start")
 			}
 		}
 		return r
@@ -85,24 +85,24 @@ func TestMostUnreadEnds(t *testing.T) {
 		greedy = append(greedy, begin("greedy"))
 	}
 	last := newReader()
-	running.Go(func() { u.write(last, "honest", http.StatusOK, body) })
+	running.Go(func() { b.write(last, "honest", http.StatusOK, body) })
 	<-greedy[0].cut
 	for _, r := range append(greedy[1:], first, second, last) {
 		select {
 		case <-r.cut:
-			t.Error("somebody has to go who has less, or has just come")
+			t.Error("aborted a newer response, or one of the host with the smaller backlog")
 		default:
 		}
 		close(r.more)
 	}
 	running.Wait()
-	if last.read != len(body) || u.size != 0 {
-		t.Errorf("the last one gets %d bytes, and %d are left", last.read, u.size)
+	if last.read != len(body) || b.size != 0 {
+		t.Errorf("the last client read %d bytes, and %d are left", last.read, b.size)
 	}
 }
 
-func (u *unread) count() int {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return len(u.answers)
+func (b *backlog) count() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.responses)
 }

@@ -2,29 +2,29 @@ package monitor
 
 import "net/http"
 
-// What this node does not do has documents all the same, for tools that ask for them anyway.
+// Unsupported features have empty responses, because monitoring tools request them anyway.
 
-// Leafz is the answer of /leafz: there are no leaf nodes.
+// Leafz is the response of /leafz: there are no leaf nodes.
 type Leafz struct {
 	header
 	NumLeafs int        `json:"leafnodes"`
 	Leafs    []struct{} `json:"leafs"`
 }
 
-// Leafz says that there are no leaf nodes.
+// Leafz reports that there are no leaf nodes.
 func (m *Monitor) Leafz() Leafz { return Leafz{header: m.header(), Leafs: []struct{}{}} }
 
-// Gatewayz is the answer of /gatewayz: there are no gateways.
+// Gatewayz is the response of /gatewayz: there are no gateways.
 type Gatewayz struct {
 	header
 	Outbound struct{} `json:"outbound_gateways"`
 	Inbound  struct{} `json:"inbound_gateways"`
 }
 
-// Gatewayz says that there are no gateways.
+// Gatewayz reports that there are no gateways.
 func (m *Monitor) Gatewayz() Gatewayz { return Gatewayz{header: m.header()} }
 
-// Jsz is the answer of /jsz: JetStream is not there.
+// Jsz is the response of /jsz: JetStream is disabled.
 type Jsz struct {
 	Memory          int `json:"memory"`
 	Storage         int `json:"storage"`
@@ -50,7 +50,7 @@ type Jsz struct {
 	Total     int `json:"total"`
 }
 
-// Jsz says that JetStream is not there.
+// Jsz reports that JetStream is disabled.
 func (m *Monitor) Jsz() Jsz { return Jsz{header: m.header(), Disabled: true} }
 
 func (h *Handler) raftz(w http.ResponseWriter, _ *http.Request) {
