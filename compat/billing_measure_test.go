@@ -43,7 +43,7 @@ func (s *shop) upgrade(t *testing.T) (lost int) {
 	for _, n := range s.mesh.Nodes[1:] {
 		must(t, n.Signal(syscall.SIGUSR2))
 		ended := make(chan error, 1)
-		go func() { ended <- n.End(patience) }()
+		go func() { ended <- n.AwaitExit(patience) }()
 		s.orderUntil(t, ended)
 		must(t, n.Start())
 		awaitMesh(t, s.mesh)

@@ -33,7 +33,7 @@ func gossiping(t *testing.T) chaos.Contestant {
 
 // chaosSettings keep all tests of this file together under a minute, even one after the other.
 var chaosSettings = chaos.Settings{
-	Split: 8 * time.Second, Fault: 5 * time.Second, Patience: 40 * time.Second, Settle: 500 * time.Millisecond,
+	Split: 8 * time.Second, Fault: 5 * time.Second, DetectTimeout: 40 * time.Second, Settle: 500 * time.Millisecond,
 }
 
 func within(t *testing.T, what string, took chaos.Seconds, most float64) {
@@ -47,12 +47,12 @@ func within(t *testing.T, what string, took chaos.Seconds, most float64) {
 // unharmed fails if messages were lost or doubled between nodes that worked.
 func unharmed(t *testing.T, o *chaos.Outcome) {
 	t.Helper()
-	t.Logf("queue group: %+v, %+v of them until it was noticed, %+v after that; subscribers: %+v", o.Queue, o.Noticing, o.After, o.Plain)
-	if o.Plain.Sent == 0 || o.Plain.Lost > 0 || o.Plain.Doubled > 0 {
+	t.Logf("queue group: %+v, %+v of them until it was noticed, %+v after that; subscribers: %+v", o.Queue, o.BeforeDetection, o.AfterDetection, o.Plain)
+	if o.Plain.Sent == 0 || o.Plain.Lost > 0 || o.Plain.Duplicated > 0 {
 		t.Errorf("subscribers that had nothing to do with it: %+v", o.Plain)
 	}
-	if o.Queue.Sent == 0 || o.Queue.Doubled > 0 || o.After.Lost > 0 {
-		t.Errorf("queue group: %+v, after it was noticed: %+v", o.Queue, o.After)
+	if o.Queue.Sent == 0 || o.Queue.Duplicated > 0 || o.AfterDetection.Lost > 0 {
+		t.Errorf("queue group: %+v, after it was noticed: %+v", o.Queue, o.AfterDetection)
 	}
 }
 

@@ -140,7 +140,7 @@ func TestDashboard(t *testing.T) {
 	s.await(`!document.getElementById("alerts").hidden`)
 	s.await(`document.querySelectorAll(".link").length === 3`)
 
-	if complaints := s.page.Complaints(); len(complaints) > 0 {
+	if complaints := s.page.Problems(); len(complaints) > 0 {
 		t.Errorf("the browser complains: %q", complaints)
 	}
 	t.Run("the server that tells hangs", func(t *testing.T) {

@@ -218,7 +218,7 @@ func TestMeshLameDuck(t *testing.T) {
 			if failures > 0 && isShoal(victim) {
 				t.Errorf("%d of %d requests failed", failures, requests)
 			}
-			must(t, victim.End(meshPatience))
+			must(t, victim.AwaitExit(meshPatience))
 			awaitTrue(t, "the end of the client", own.Ended)
 			if err := m.AwaitRoutes(meshPatience); err != nil {
 				t.Error(err)

@@ -75,7 +75,7 @@ func TestMeshUnnamed(t *testing.T) {
 	for _, test := range []struct {
 		kinds    string
 		topology mesh.Topology
-	}{{"sss", mesh.Everybody}, {"nsn", mesh.Seed}, {"sns", mesh.Chain}, {"nnn", mesh.Everybody}, {"ssnn", mesh.Everybody}} {
+	}{{"sss", mesh.Full}, {"nsn", mesh.Seed}, {"sns", mesh.Chain}, {"nnn", mesh.Full}, {"ssnn", mesh.Full}} {
 		if *onlyKinds != "" && *onlyKinds != test.kinds {
 			continue
 		}

@@ -26,14 +26,14 @@ func TestMesh(t *testing.T) {
 		topology mesh.Topology
 		victim   int
 	}{
-		{"nnn", mesh.Everybody, 1},
-		{"sss", mesh.Everybody, 1},
-		{"nns", mesh.Everybody, 2},
+		{"nnn", mesh.Full, 1},
+		{"sss", mesh.Full, 1},
+		{"nns", mesh.Full, 2},
 		{"nsn", mesh.Chain, 1},
 		{"snn", mesh.Seed, 0},
 		{"ssn", mesh.Chain, 2},
-		{"snnn", mesh.Everybody, 0},
-		{"nssn", mesh.Everybody, 3},
+		{"snnn", mesh.Full, 0},
+		{"nssn", mesh.Full, 3},
 		{"ssss", mesh.Seed, 3},
 		{"nsns", mesh.Seed, 2},
 	} {
@@ -76,7 +76,7 @@ func TestMeshGrowsFromStranger(t *testing.T) {
 				if i == last {
 					return []int{test.seed}
 				}
-				return mesh.Everybody(0, nodes-1)
+				return mesh.Full(0, nodes-1)
 			}})
 			var starting sync.WaitGroup
 			for _, n := range m.Nodes[:last] {

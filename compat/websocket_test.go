@@ -108,7 +108,7 @@ func evaluate(t *testing.T, b *browser.Browser, site *httptest.Server, expressio
 	page, err := b.Open(ctx, site.URL+"/browser.html")
 	must(t, err)
 	if err := page.Evaluate(ctx, expression, result); err != nil {
-		return fmt.Errorf("%w, the page says %q", err, page.Complaints())
+		return fmt.Errorf("%w, the page says %q", err, page.Problems())
 	}
 	return nil
 }

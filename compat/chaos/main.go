@@ -72,7 +72,7 @@ func parseFlags(args []string) (options, error) {
 	fs.StringVar(&o.profile, "profile", "lan", "--gossip_profile of shoal")
 	fs.DurationVar(&o.settings.Split, "partition", 0, "how long a partition lasts (1m; 10s with --quick)")
 	fs.DurationVar(&o.settings.Fault, "fault", 0, "how long a cable is broken, or the processors are busy (1m; 10s with --quick)")
-	fs.DurationVar(&o.settings.Patience, "patience", 0, "how long a node is frozen if nobody notices (100s; 10s with --quick)")
+	fs.DurationVar(&o.settings.DetectTimeout, "patience", 0, "how long a node is frozen if nobody notices (100s; 10s with --quick)")
 	logs := fs.Bool("logs", false, "print the logs of all nodes to standard error after each run")
 	fs.IntVar(&o.big, "big", 50, "how many nodes a large cluster has")
 	fs.Usage = func() {
@@ -112,7 +112,7 @@ func parseFlags(args []string) (options, error) {
 	}
 	choose(&o.settings.Split, 10*time.Second, time.Minute)
 	choose(&o.settings.Fault, 10*time.Second, time.Minute)
-	choose(&o.settings.Patience, 10*time.Second, 100*time.Second)
+	choose(&o.settings.DetectTimeout, 10*time.Second, 100*time.Second)
 	o.settings.Settle = 3 * time.Second
 	if o.runs == 0 {
 		o.runs = 5
@@ -172,7 +172,7 @@ func run(o options) error {
 
 	fmt.Printf("%s, %d processors, Linux %s; profile %s, %d runs; a partition lasts %v, a fault %v, a freeze at most %v\n",
 		time.Now().Format("2006-01-02"), runtime.NumCPU(), kernel(), o.profile, o.runs,
-		o.settings.Split, o.settings.Fault, o.settings.Patience)
+		o.settings.Split, o.settings.Fault, o.settings.DetectTimeout)
 	var failed error
 	for _, s := range scenarios(o) {
 		if !o.only.MatchString(s.name) {

@@ -28,8 +28,8 @@ var lossColumns = []column{
 
 func losses(o *chaos.Outcome) []float64 {
 	return []float64{
-		float64(o.Queue.Lost), float64(o.Queue.Late), float64(o.Queue.Doubled),
-		float64(o.Plain.Lost), float64(o.Plain.Late), float64(o.Plain.Doubled),
+		float64(o.Queue.Lost), float64(o.Queue.Late), float64(o.Queue.Duplicated),
+		float64(o.Plain.Lost), float64(o.Plain.Late), float64(o.Plain.Duplicated),
 	}
 }
 
@@ -41,12 +41,12 @@ func gone(name, about string, run func(chaos.Contestant, chaos.Settings) (chaos.
 	}, lossColumns...), func(c chaos.Contestant) ([]float64, error) {
 		o, err := run(c, s)
 		missed := math.NaN()
-		if o.Noticing.Sent > 0 {
-			missed = float64(o.Noticing.Lost+o.Noticing.Late) / float64(o.Noticing.Sent)
+		if o.BeforeDetection.Sent > 0 {
+			missed = float64(o.BeforeDetection.Lost+o.BeforeDetection.Late) / float64(o.BeforeDetection.Sent)
 		}
 		return append([]float64{
 			seconds(o.OutOfQueues), seconds(o.OutOfURLs), seconds(o.OutOfRoutes), seconds(o.Healed),
-			missed, float64(o.After.Lost + o.After.Late),
+			missed, float64(o.AfterDetection.Lost + o.AfterDetection.Late),
 		}, losses(&o)...), err
 	}}
 }

@@ -1,4 +1,3 @@
-// Package broker runs nats-server and shoal as real processes, so that tests can treat both alike.
 package broker
 
 import (
@@ -17,8 +16,8 @@ import (
 	"time"
 )
 
-// startTimeout and stopTimeout bound the wait for a server; both normally take a few hundredths of
-// a second.
+// startTimeout and stopTimeout limit the wait for a server. Starting and stopping normally take tens of
+// milliseconds.
 const (
 	startTimeout = 20 * time.Second
 	stopTimeout  = 20 * time.Second
@@ -76,7 +75,7 @@ func Start(kind Kind, settings Settings) (*Server, error) {
 	return s, nil
 }
 
-// LaunchPlain runs a server with a command line that is given as it is, and does not wait for it.
+// LaunchPlain starts a server with exactly the given arguments and does not wait for it.
 func LaunchPlain(kind Kind, arguments ...string) (*Server, error) {
 	dir, err := os.MkdirTemp("", "compat-"+kind.Name+"-")
 	if err != nil {
@@ -85,8 +84,8 @@ func LaunchPlain(kind Kind, arguments ...string) (*Server, error) {
 	return launch(kind, dir, arguments)
 }
 
-// Launch runs a server with flags that both kinds of servers should know, and does not wait for it.
-// Unless it is blank, config goes to a config file.
+// Launch starts a server and does not wait for it. The arguments should be flags that both kinds of server
+// accept. A config that is not blank is passed as a config file.
 func Launch(kind Kind, config string, arguments ...string) (*Server, error) {
 	dir, err := os.MkdirTemp("", "compat-"+kind.Name+"-")
 	if err != nil {
@@ -102,7 +101,7 @@ func Launch(kind Kind, config string, arguments ...string) (*Server, error) {
 	return launch(kind, dir, append(slices.Clone(arguments), "--ports_file_dir", dir))
 }
 
-// Reconfigure has a server that was launched with a config file read another one in its place.
+// Reconfigure replaces the config file of a server that was launched with one, and sends SIGHUP to reload it.
 func (s *Server) Reconfigure(config string) error {
 	if err := os.WriteFile(filepath.Join(s.dir, "server.conf"), []byte(config), 0o600); err != nil {
 		return err
@@ -117,7 +116,7 @@ func launch(kind Kind, dir string, arguments []string) (*Server, error) {
 	}
 	s := &Server{Kind: kind, dir: dir, command: exec.Command(binary, arguments...), exited: make(chan struct{})}
 	s.command.Stdout, s.command.Stderr = &s.log, &s.log
-	// A test binary that is killed takes its servers along.
+	// The kernel kills the server if the test binary dies.
 	s.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := s.command.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", kind.Name, err)
@@ -138,7 +137,7 @@ func (s *Server) WaitReady() error {
 		select {
 		case <-tick.C:
 		case <-s.exited:
-			return fmt.Errorf("%s ended at start (%v), its log:\n%s", s.Kind.Name, s.exitErr, s.Log())
+			return fmt.Errorf("%s exited during startup (%v), its log:\n%s", s.Kind.Name, s.exitErr, s.Log())
 		case <-deadline:
 			return fmt.Errorf("%s wrote no ports file in %v, its log:\n%s", s.Kind.Name, startTimeout, s.Log())
 		}
@@ -146,8 +145,8 @@ func (s *Server) WaitReady() error {
 	return nil
 }
 
-// readPorts takes the addresses from the ports file. It reports false as long as that is not
-// complete.
+// readPorts reads the addresses from the ports file. It reports false while the file is missing or
+// incomplete.
 func (s *Server) readPorts() bool {
 	files, _ := filepath.Glob(filepath.Join(s.dir, "*_"+strconv.Itoa(s.PID())+".ports"))
 	if len(files) == 0 {
@@ -174,7 +173,7 @@ func (s *Server) readPorts() bool {
 // PID is the process ID.
 func (s *Server) PID() int { return s.command.Process.Pid }
 
-// URL is the address as client libraries want it.
+// URL returns the nats:// URL for clients.
 func (s *Server) URL() string { return "nats://" + s.Addr }
 
 // Port is the client port.
@@ -193,7 +192,7 @@ func (s *Server) Alive() bool {
 	}
 }
 
-// ExitErr says how the process has ended, nil if that was with status 0 or it runs.
+// ExitErr returns the exit error of the process. It is nil if the process is running or exited with status 0.
 func (s *Server) ExitErr() error {
 	if s.Alive() {
 		return nil
@@ -204,12 +203,12 @@ func (s *Server) ExitErr() error {
 // Signal sends the process a signal.
 func (s *Server) Signal(signal os.Signal) error { return s.command.Process.Signal(signal) }
 
-// Stop ends the process with SIGTERM. A server that had ended before, does not end in time or does
-// not exit with status 0 is an error that holds its log.
+// Stop sends SIGTERM and waits for the process to exit. It returns an error with the server's log if the
+// process had already exited, does not exit in time, or exits with a nonzero status.
 func (s *Server) Stop() error {
 	if !s.Alive() {
 		defer os.RemoveAll(s.dir)
-		return fmt.Errorf("%s ended by itself (%v), its log:\n%s", s.Kind.Name, s.exitErr, s.Log())
+		return fmt.Errorf("%s exited unexpectedly (%v), its log:\n%s", s.Kind.Name, s.exitErr, s.Log())
 	}
 	if err := s.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -217,14 +216,14 @@ func (s *Server) Stop() error {
 	return s.WaitStopped(stopTimeout)
 }
 
-// WaitStopped waits until the process has ended after some signal. One that does not end in time or
-// does not exit with status 0 is an error that holds its log.
+// WaitStopped waits for the process to exit after a signal. It returns an error with the server's log on a
+// timeout or a nonzero exit status.
 func (s *Server) WaitStopped(timeout time.Duration) error {
 	defer os.RemoveAll(s.dir)
 	select {
 	case <-s.exited:
 	case <-time.After(timeout):
-		return errors.Join(fmt.Errorf("%s has not ended in %v, its log:\n%s", s.Kind.Name, timeout, s.Log()), s.Kill())
+		return errors.Join(fmt.Errorf("%s did not exit within %v, its log:\n%s", s.Kind.Name, timeout, s.Log()), s.Kill())
 	}
 	if s.exitErr != nil {
 		return fmt.Errorf("%s stopped with %w, its log:\n%s", s.Kind.Name, s.exitErr, s.Log())
@@ -242,7 +241,7 @@ func (s *Server) Kill() error {
 	return nil
 }
 
-// RSS is the resident memory of the process in bytes, as /proc has it.
+// RSS returns the resident memory of the process in bytes, read from /proc.
 func (s *Server) RSS() (int, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID()))
 	if err != nil {
@@ -257,10 +256,10 @@ func (s *Server) RSS() (int, error) {
 	return 0, errors.New("no VmRSS in the process status")
 }
 
-// logLimit bounds how much of a server's log is kept.
-const logLimit = 256 << 10
+// maxLogSize limits how many bytes of a server's log are kept.
+const maxLogSize = 256 << 10
 
-// logBuffer keeps the last part of what is written to it.
+// logBuffer keeps the most recent output of a process.
 type logBuffer struct {
 	mutex sync.Mutex
 	text  bytes.Buffer
@@ -269,8 +268,8 @@ type logBuffer struct {
 func (b *logBuffer) Write(p []byte) (int, error) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if b.text.Len() > logLimit {
-		b.text.Next(b.text.Len() - logLimit/2)
+	if b.text.Len() > maxLogSize {
+		b.text.Next(b.text.Len() - maxLogSize/2)
 	}
 	return b.text.Write(p)
 }

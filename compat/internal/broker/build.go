@@ -9,17 +9,17 @@ import (
 	"sync"
 )
 
-// Kind is a program that speaks the protocol.
+// Kind is a server program: nats-server or shoal.
 type Kind struct {
-	// Name is what reports call it.
+	// Name identifies the program in reports.
 	Name string
-	// binaryEnv names the environment variable that can hold a ready binary's path.
+	// binaryEnv is the environment variable that can give the path of a prebuilt binary.
 	binaryEnv string
-	// buildIn is the folder of the module to build in, relative to that of compat's go.mod.
-	buildIn string
-	// buildPackage is what to build there.
+	// buildDir is the directory of the module to build, relative to compat's go.mod.
+	buildDir string
+	// buildPackage is the main package to build.
 	buildPackage string
-	// arguments are the command line that starts it with settings, given a directory for files.
+	// arguments returns the command line for the settings. It may write files to dir.
 	arguments func(s Settings, dir string) ([]string, error)
 }
 
@@ -27,7 +27,7 @@ type Kind struct {
 var Oracle = Kind{
 	Name:      "nats-server",
 	binaryEnv: "NATS_SERVER_BIN",
-	buildIn:   ".", buildPackage: "github.com/nats-io/nats-server/v2",
+	buildDir:  ".", buildPackage: "github.com/nats-io/nats-server/v2",
 	arguments: func(s Settings, dir string) ([]string, error) {
 		if len(s) == 0 {
 			return nil, nil
@@ -40,7 +40,7 @@ var Oracle = Kind{
 var Shoal = Kind{
 	Name:      "shoal",
 	binaryEnv: "SHOAL_BIN",
-	buildIn:   "..", buildPackage: ".",
+	buildDir:  "..", buildPackage: ".",
 	arguments: func(s Settings, dir string) ([]string, error) {
 		if s[configKey] == "" {
 			return s.flags(), nil
@@ -65,8 +65,8 @@ var (
 // UseBuildDir sets the directory that binaries are built into. Call it before the first Start.
 func UseBuildDir(dir string) { buildDir = dir }
 
-// Binary returns the path of the kind's program. The first call in a process builds it, unless
-// the environment names one.
+// Binary returns the path of the program. The first call in a process builds it, unless the environment names
+// a prebuilt binary.
 func (k Kind) Binary() (string, error) {
 	buildMutex.Lock()
 	defer buildMutex.Unlock()
@@ -84,14 +84,14 @@ func (k Kind) Binary() (string, error) {
 	return path, nil
 }
 
-// buildTo builds the kind's program. The folder to build in depends on where go.mod is, since each
-// package's tests run in a folder of their own.
+// buildTo builds the program. It locates go.mod first, because each package's tests run in a different
+// directory.
 func (k Kind) buildTo(path string) error {
 	gomod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return fmt.Errorf("find go.mod: %w", err)
 	}
-	folder := filepath.Join(filepath.Dir(strings.TrimSpace(string(gomod))), k.buildIn)
+	folder := filepath.Join(filepath.Dir(strings.TrimSpace(string(gomod))), k.buildDir)
 	build := exec.Command("go", "build", "-C", folder, "-o", path, k.buildPackage)
 	if output, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", k.Name, err, output)

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// firstPort and lastPort are a range that the kernel does not take ports for outgoing connections
-// from, so that a port stays free while its server is down and somebody looks for it.
+// firstPort and lastPort lie below the kernel's ephemeral port range. A port therefore stays free while its
+// server is down and peers keep dialling it.
 const (
 	firstPort = 10000
 	lastPort  = 19999

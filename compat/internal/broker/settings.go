@@ -10,13 +10,13 @@ import (
 // "max_payload": "1024". The same settings can be given to every [Kind] of server.
 type Settings map[string]string
 
-// configKey is the setting that is the text of a configuration file, to which others add.
+// configKey is the setting that holds the text of a config file. The other settings add to that text.
 const configKey = "config"
 
 // AddConfig adds text to the configuration file that a server is started with.
 func (s Settings) AddConfig(text string) { s[configKey] += text }
 
-// settingFlags are the settings that exist and the command line flag each has in shoal.
+// settingFlags maps every known setting to its flag in shoal.
 var settingFlags = map[string]string{
 	"max_connections":         "--max_connections",
 	"max_subscriptions":       "--max_subscriptions",
@@ -125,7 +125,7 @@ func (s Settings) config() string {
 			fmt.Fprintf(&top, "%s: %s\n", key, value)
 		}
 	}
-	// Of two blocks, only the last would count.
+	// Merge into an existing cluster block, because nats-server uses only the last one.
 	if before, after, ok := strings.Cut(top.String(), "cluster {"); ok {
 		top.Reset()
 		fmt.Fprintf(&top, "%scluster {\n%s%s", before, cluster.String(), after)

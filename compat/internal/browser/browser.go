@@ -1,5 +1,3 @@
-// Package browser runs a headless Chromium, for tests of what people see and what pages do. It speaks the
-// DevTools protocol over two pipes, so that no port is opened.
 package browser
 
 import (
@@ -16,18 +14,18 @@ import (
 	"time"
 )
 
-// startTime and closeTime are how long the browser may take to be ready, and to end by itself.
+// startTimeout and closeTimeout limit the wait for the browser to start and to exit.
 const (
-	startTime = time.Minute
-	closeTime = 5 * time.Second
+	startTimeout = time.Minute
+	closeTimeout = 5 * time.Second
 )
 
-// names are those that the program has, the first one in Debian.
-var names = []string{"chromium", "chromium-browser", "google-chrome"}
+// programNames are the usual names of the executable. Debian uses the first.
+var programNames = []string{"chromium", "chromium-browser", "google-chrome"}
 
-// Find returns the path of the program.
+// Find returns the path of the Chromium executable.
 func Find() (string, error) {
-	for _, name := range names {
+	for _, name := range programNames {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
 		}
@@ -38,21 +36,21 @@ func Find() (string, error) {
 // Browser is a running process.
 type Browser struct {
 	command *exec.Cmd
-	log     bytes.Buffer  // what it prints, to be read when it has ended
-	dir     string        // of its profile
-	done    chan struct{} // closed when it has ended
+	log     bytes.Buffer  // process output; read it only after the process exits
+	dir     string        // profile directory
+	done    chan struct{} // closed when the process exits
 
-	writing sync.Mutex // guards to
-	to      *os.File
+	writeMu  sync.Mutex // guards commands
+	commands *os.File
 
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	lastID  int
-	waiting map[int]chan<- reply
+	pending map[int]chan<- reply
 	pages   map[string]*Page // by session
-	ended   error            // why nothing can be asked any more
+	exitErr error            // set when the process exits; later calls return it
 }
 
-// message is what goes over the pipes.
+// message is a DevTools command, response or event.
 type message struct {
 	ID      int             `json:"id,omitempty"`
 	Session string          `json:"sessionId,omitempty"`
@@ -69,7 +67,7 @@ type reply struct {
 	err    error
 }
 
-// Start runs a browser that reaches nothing but this machine. Call Close in the end.
+// Start starts a browser that can reach only this machine. The caller must call Close.
 func Start() (*Browser, error) {
 	path, err := Find()
 	if err != nil {
@@ -79,7 +77,7 @@ func Start() (*Browser, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Browser{dir: dir, done: make(chan struct{}), waiting: make(map[int]chan<- reply), pages: make(map[string]*Page)}
+	b := &Browser{dir: dir, done: make(chan struct{}), pending: make(map[int]chan<- reply), pages: make(map[string]*Page)}
 	commands, to, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -88,7 +86,7 @@ func Start() (*Browser, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.to = to
+	b.commands = to
 	b.command = exec.Command(path, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-extensions", "--mute-audio",
 		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
@@ -105,8 +103,8 @@ func Start() (*Browser, error) {
 		return nil, errors.Join(fmt.Errorf("start %s: %w", path, err), os.RemoveAll(dir))
 	}
 	go b.read(from)
-	// A page that is opened while the browser is about to be ready has been seen to crash it.
-	ctx, cancel := context.WithTimeout(context.Background(), startTime)
+	// Wait for a first response. Opening a page during startup can crash the browser.
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	if err := b.call(ctx, "", "Browser.getVersion", struct{}{}, nil); err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -114,7 +112,7 @@ func Start() (*Browser, error) {
 	return b, nil
 }
 
-// read hands out what comes until the browser ends.
+// read dispatches responses and events until the browser exits.
 func (b *Browser) read(from *os.File) {
 	defer close(b.done)
 	defer from.Close()
@@ -128,12 +126,12 @@ func (b *Browser) read(from *os.File) {
 			continue
 		}
 		b.mu.Lock()
-		page, waiting := b.pages[m.Session], b.waiting[m.ID]
-		delete(b.waiting, m.ID)
+		page, waiting := b.pages[m.Session], b.pending[m.ID]
+		delete(b.pending, m.ID)
 		b.mu.Unlock()
 		switch {
 		case m.ID == 0 && page != nil:
-			page.happened(&m)
+			page.handleEvent(&m)
 		case m.ID == 0 || waiting == nil:
 		case m.Error != nil:
 			waiting <- reply{err: errors.New(m.Error.Message)}
@@ -142,17 +140,17 @@ func (b *Browser) read(from *os.File) {
 		}
 	}
 	err := b.command.Wait()
-	const shown = 2000
+	const maxLogTail = 2000
 	text := b.log.String()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.ended = fmt.Errorf("the browser has ended (%v): %s", err, text[max(0, len(text)-shown):])
-	for _, waiting := range b.waiting {
-		waiting <- reply{err: b.ended}
+	b.exitErr = fmt.Errorf("the browser has ended (%v): %s", err, text[max(0, len(text)-maxLogTail):])
+	for _, waiting := range b.pending {
+		waiting <- reply{err: b.exitErr}
 	}
 }
 
-// call sends a command and waits for its result, which goes to result unless that is nil.
+// call sends a command and waits for the response. It decodes the response into result, unless result is nil.
 func (b *Browser) call(ctx context.Context, session, method string, params, result any) error {
 	text, err := json.Marshal(params)
 	if err != nil {
@@ -160,20 +158,20 @@ func (b *Browser) call(ctx context.Context, session, method string, params, resu
 	}
 	answer := make(chan reply, 1)
 	b.mu.Lock()
-	if b.ended != nil {
+	if b.exitErr != nil {
 		defer b.mu.Unlock()
-		return fmt.Errorf("%s: %w", method, b.ended)
+		return fmt.Errorf("%s: %w", method, b.exitErr)
 	}
 	b.lastID++
 	id := b.lastID
-	b.waiting[id] = answer
+	b.pending[id] = answer
 	b.mu.Unlock()
 
 	text, err = json.Marshal(message{ID: id, Session: session, Method: method, Params: text})
 	if err == nil {
-		b.writing.Lock()
-		_, err = b.to.Write(append(text, 0))
-		b.writing.Unlock()
+		b.writeMu.Lock()
+		_, err = b.commands.Write(append(text, 0))
+		b.writeMu.Unlock()
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", method, err)
@@ -189,7 +187,7 @@ func (b *Browser) call(ctx context.Context, session, method string, params, resu
 		return json.Unmarshal(got.result, result)
 	case <-ctx.Done():
 		b.mu.Lock()
-		delete(b.waiting, id)
+		delete(b.pending, id)
 		b.mu.Unlock()
 		return fmt.Errorf("%s: %w", method, ctx.Err())
 	}
@@ -197,7 +195,7 @@ func (b *Browser) call(ctx context.Context, session, method string, params, resu
 
 // Close ends the browser.
 func (b *Browser) Close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	_ = b.call(ctx, "", "Browser.close", struct{}{}, nil)
 	select {
@@ -206,6 +204,6 @@ func (b *Browser) Close() error {
 		_ = b.command.Process.Kill()
 		<-b.done
 	}
-	b.to.Close()
+	b.commands.Close()
 	return os.RemoveAll(b.dir)
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-const patience = time.Minute
+const testTimeout = time.Minute
 
 func TestBrowser(t *testing.T) {
 	if _, err := Find(); err != nil && os.Getenv("CI") != "true" {
@@ -32,7 +32,7 @@ func TestBrowser(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	p, err := b.Open(ctx, site.URL)
 	if err != nil {
@@ -48,10 +48,10 @@ func TestBrowser(t *testing.T) {
 	if err := p.Evaluate(ctx, "console.error('ouch', 1)", nil); err != nil {
 		t.Error(err)
 	}
-	complaints := strings.Join(p.Complaints(), "\n")
+	problems := strings.Join(p.Problems(), "\n")
 	for _, want := range []string{"Content Security Policy", "console: ouch 1"} {
-		if !strings.Contains(complaints, want) {
-			t.Errorf("the complaints lack %q: %s", want, complaints)
+		if !strings.Contains(problems, want) {
+			t.Errorf("the problems do not include %q: %s", want, problems)
 		}
 	}
 	picture := filepath.Join(t.TempDir(), "page.png")
@@ -62,6 +62,6 @@ func TestBrowser(t *testing.T) {
 		t.Errorf("no picture: %v", err)
 	}
 	if _, err := b.Open(ctx, "http://127.0.0.1:1/"); err == nil {
-		t.Error("a page is there where no server is")
+		t.Error("Open succeeded for a closed port")
 	}
 }

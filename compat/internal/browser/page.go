@@ -12,10 +12,10 @@ import (
 type Page struct {
 	browser *Browser
 	session string
-	loaded  chan struct{} // gets something when a page is there
+	loaded  chan struct{} // signalled when a page has loaded
 
-	mu         sync.Mutex // guards complaints
-	complaints []string
+	mu       sync.Mutex // guards problems
+	problems []string
 }
 
 // Open opens a page in a new tab, and waits until it has been loaded.
@@ -38,13 +38,13 @@ func (b *Browser) Open(ctx context.Context, url string) (*Page, error) {
 			return nil, err
 		}
 	}
-	return p, p.Go(ctx, url)
+	return p, p.Navigate(ctx, url)
 }
 
-// Go has the tab show another page, and waits until it has been loaded.
-func (p *Page) Go(ctx context.Context, url string) error {
+// Navigate loads url in the tab and waits for the load event.
+func (p *Page) Navigate(ctx context.Context, url string) error {
 	select {
-	case <-p.loaded: // of the page before
+	case <-p.loaded: // discard the event of the previous page
 	default:
 	}
 	var got struct{ ErrorText string }
@@ -64,12 +64,12 @@ func (p *Page) Go(ctx context.Context, url string) error {
 	}
 }
 
-// Call carries out any command of the DevTools protocol for the page. result may be nil.
+// Call sends a DevTools command for the page. result may be nil.
 func (p *Page) Call(ctx context.Context, method string, params, result any) error {
 	return p.browser.call(ctx, p.session, method, params, result)
 }
 
-// exception is an error of JavaScript.
+// exception is a JavaScript exception.
 type exception struct {
 	Text      string
 	Exception struct{ Description string }
@@ -105,7 +105,7 @@ func (p *Page) Evaluate(ctx context.Context, expression string, result any) erro
 	return json.Unmarshal(got.Result.Value, result)
 }
 
-// Screenshot stores what the page looks like in a PNG file.
+// Screenshot saves an image of the page as a PNG file.
 func (p *Page) Screenshot(ctx context.Context, file string) error {
 	var got struct{ Data []byte }
 	if err := p.Call(ctx, "Page.captureScreenshot", map[string]any{"captureBeyondViewport": true}, &got); err != nil {
@@ -114,16 +114,16 @@ func (p *Page) Screenshot(ctx context.Context, file string) error {
 	return os.WriteFile(file, got.Data, 0o644)
 }
 
-// Complaints returns the errors and warnings of the page until now: exceptions that nobody has caught, what
-// it has written to its console, and what the browser has, such as that its policy forbids something.
-func (p *Page) Complaints() []string {
+// Problems returns the errors and warnings of the page so far: uncaught exceptions, console output, and
+// browser reports such as violations of the content security policy.
+func (p *Page) Problems() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return append([]string(nil), p.complaints...)
+	return append([]string(nil), p.problems...)
 }
 
-// happened takes an event of the page.
-func (p *Page) happened(m *message) {
+// handleEvent processes a DevTools event for the page.
+func (p *Page) handleEvent(m *message) {
 	var event struct {
 		Type string
 		Args []struct {
@@ -136,7 +136,7 @@ func (p *Page) happened(m *message) {
 	if json.Unmarshal(m.Params, &event) != nil {
 		return
 	}
-	complaint := ""
+	problem := ""
 	switch m.Method {
 	case "Page.loadEventFired":
 		select {
@@ -144,27 +144,27 @@ func (p *Page) happened(m *message) {
 		default:
 		}
 	case "Runtime.exceptionThrown":
-		complaint = event.ExceptionDetails.Error()
+		problem = event.ExceptionDetails.Error()
 	case "Runtime.consoleAPICalled":
 		if event.Type != "error" && event.Type != "warning" && event.Type != "assert" {
 			return
 		}
-		complaint = "console:"
+		problem = "console:"
 		for _, a := range event.Args {
 			if a.Description != "" {
-				complaint += " " + a.Description
+				problem += " " + a.Description
 			} else {
-				complaint += fmt.Sprint(" ", a.Value)
+				problem += fmt.Sprint(" ", a.Value)
 			}
 		}
 	case "Log.entryAdded":
 		if event.Entry.Level == "error" || event.Entry.Level == "warning" {
-			complaint = event.Entry.Text + " " + event.Entry.URL
+			problem = event.Entry.Text + " " + event.Entry.URL
 		}
 	}
-	if complaint != "" {
+	if problem != "" {
 		p.mu.Lock()
-		p.complaints = append(p.complaints, complaint)
+		p.problems = append(p.problems, problem)
 		p.mu.Unlock()
 	}
 }

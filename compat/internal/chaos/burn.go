@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// burn keeps all processors busy with two processes each, for some time.
-func burn(howLong time.Duration) {
+// burnCPU runs two busy processes per CPU for the given duration.
+func burnCPU(duration time.Duration) {
 	for range 2 * runtime.NumCPU() {
 		started := make(chan struct{})
 		go func() {
-			// Who starts it must stay: the process dies with the thread of its parent.
+			// Keep this thread alive, because the child is killed when its parent thread exits.
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
 			command := exec.Command("sh", "-c", "while :; do :; done")
@@ -22,7 +22,7 @@ func burn(howLong time.Duration) {
 			if err != nil {
 				return
 			}
-			time.Sleep(howLong)
+			time.Sleep(duration)
 			_ = command.Process.Kill()
 			_ = command.Wait()
 		}()

@@ -14,11 +14,10 @@ import (
 	"shoal/compat/internal/lab"
 )
 
-// Join starts a node and then many more at once, which know only the first, and returns how long it
-// takes from the moment that the last one listens for routes until all are a full mesh in which every
-// node knows what the clients of every other one subscribe to.
+// Join starts one node, then starts all others at once with the first as their seed. It returns the time from
+// when the last node listens for routes until the nodes form a full mesh and have exchanged all interest.
 func Join(c Contestant, s Settings, count int) (Seconds, error) {
-	l, took, err := joined(c, count)
+	l, took, err := startAndJoin(c, count)
 	if l != nil {
 		if s.Logs != nil {
 			fmt.Fprint(s.Logs, l.Log())
@@ -28,10 +27,10 @@ func Join(c Contestant, s Settings, count int) (Seconds, error) {
 	return took, err
 }
 
-// joinTime is how long nodes may take to find each other.
-const joinTime = 2 * time.Minute
+// joinTimeout limits the wait for nodes to find each other.
+const joinTimeout = 2 * time.Minute
 
-func joined(c Contestant, count int) (_ *lab.Lab, took Seconds, err error) {
+func startAndJoin(c Contestant, count int) (_ *lab.Lab, took Seconds, err error) {
 	l, err := lab.New(lab.Options{Nodes: count, Kind: c.Kind, Flags: c.Flags, Join: c.Join})
 	if err != nil {
 		return nil, Never, err
@@ -44,51 +43,51 @@ func joined(c Contestant, count int) (_ *lab.Lab, took Seconds, err error) {
 			return l, Never, err
 		}
 	}
-	took, err = meet(l.Nodes, joinTime)
+	took, err = awaitJoin(l.Nodes, joinTimeout)
 	return l, took, err
 }
 
-// meet waits until nodes that have been launched are a full mesh.
-func meet(nodes []*lab.Node, patience time.Duration) (Seconds, error) {
-	g := &gathering{nodes: nodes, heard: make([][]bool, len(nodes)), stop: make(chan struct{})}
+// awaitJoin waits until the launched nodes form a full mesh.
+func awaitJoin(nodes []*lab.Node, timeout time.Duration) (Seconds, error) {
+	p := &joinProbe{nodes: nodes, received: make([][]bool, len(nodes)), stop: make(chan struct{})}
 	for i := range nodes {
-		g.heard[i] = make([]bool, len(nodes))
+		p.received[i] = make([]bool, len(nodes))
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	errs := make([]error, len(nodes))
-	var meeting sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range nodes {
-		meeting.Go(func() { errs[i] = g.introduce(i, deadline) })
+		wg.Go(func() { errs[i] = p.announce(i, deadline) })
 	}
-	meeting.Wait()
+	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return Never, err
 	}
 	var listening time.Time
 	for _, n := range nodes {
-		at, err := listens(n.Log())
+		at, err := listenTime(n.Log())
 		if err != nil {
 			return Never, fmt.Errorf("%s: %w", n.Name, err)
 		}
 		listening = later(listening, at)
 	}
-	return since(listening, g.last), nil
+	return since(listening, p.last), nil
 }
 
-// gathering is nodes of which everybody wants to be heard by everybody.
-type gathering struct {
+// joinProbe records which nodes have received a message from which other nodes.
+type joinProbe struct {
 	nodes []*lab.Node
 
-	mutex sync.Mutex // guards the rest
-	heard [][]bool   // by who was heard and by whom
-	pairs int
-	last  time.Time
-	stop  chan struct{} // closed when all have been heard by all
+	mutex    sync.Mutex // guards the fields below
+	received [][]bool   // indexed by sender, then receiver
+	pairs    int
+	last     time.Time
+	stop     chan struct{} // closed when every node has received from every node
 }
 
-// introduce has a client on a node say that it is there until all have heard it.
-func (g *gathering) introduce(i int, deadline time.Time) error {
-	n := g.nodes[i]
+// announce publishes from node i until all nodes have received the message.
+func (p *joinProbe) announce(i int, deadline time.Time) error {
+	n := p.nodes[i]
 	if err := n.WaitReady(); err != nil {
 		return err
 	}
@@ -97,76 +96,76 @@ func (g *gathering) introduce(i int, deadline time.Time) error {
 		return err
 	}
 	defer nc.Close()
-	_, err = nc.Subscribe("here", func(m *nats.Msg) { g.hears(i, int(binary.BigEndian.Uint32(m.Data))) })
+	_, err = nc.Subscribe("here", func(m *nats.Msg) { p.record(i, int(binary.BigEndian.Uint32(m.Data))) })
 	if err != nil {
 		return err
 	}
-	// To ask often costs processor time, which many nodes on one machine need themselves.
-	tick := time.NewTicker(max(10, time.Duration(len(g.nodes))*4) * time.Millisecond)
+	// Poll less often in a large cluster. Polling takes CPU time from the nodes.
+	tick := time.NewTicker(max(10, time.Duration(len(p.nodes))*4) * time.Millisecond)
 	defer tick.Stop()
 	for complete := false; ; {
 		if !complete {
 			peers, err := n.Peers()
-			complete = err == nil && len(peers) == len(g.nodes)-1
+			complete = err == nil && len(peers) == len(p.nodes)-1
 		}
-		if complete && !g.isHeard(i) {
+		if complete && !p.reachedAll(i) {
 			if err := nc.Publish("here", binary.BigEndian.AppendUint32(nil, uint32(i))); err != nil {
 				return fmt.Errorf("%s: %w", n.Name, err)
 			}
 		}
 		select {
-		case <-g.stop:
+		case <-p.stop:
 			return nil
 		case <-tick.C:
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s has not met everybody in time", n.Name)
+			return fmt.Errorf("%s did not reach all nodes in time", n.Name)
 		}
 	}
 }
 
-// hears notes that one node has heard another.
-func (g *gathering) hears(listener, speaker int) {
+// record notes that a message from sender has reached receiver.
+func (p *joinProbe) record(receiver, sender int) {
 	now := time.Now()
-	g.mutex.Lock()
-	defer g.mutex.Unlock()
-	if g.heard[speaker][listener] {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	if p.received[sender][receiver] {
 		return
 	}
-	g.heard[speaker][listener] = true
-	g.last = now
-	if g.pairs++; g.pairs == len(g.nodes)*len(g.nodes) {
-		close(g.stop)
+	p.received[sender][receiver] = true
+	p.last = now
+	if p.pairs++; p.pairs == len(p.nodes)*len(p.nodes) {
+		close(p.stop)
 	}
 }
 
-func (g *gathering) isHeard(speaker int) bool {
-	g.mutex.Lock()
-	defer g.mutex.Unlock()
-	return !slices.Contains(g.heard[speaker], false)
+func (p *joinProbe) reachedAll(sender int) bool {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return !slices.Contains(p.received[sender], false)
 }
 
-var listensLine = regexp.MustCompile(`(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6}) \[INF\] Listening for route connections`)
+var listenLine = regexp.MustCompile(`(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6}) \[INF\] Listening for route connections`)
 
-// listens returns when a server began to listen for routes.
-func listens(log string) (time.Time, error) {
-	match := listensLine.FindStringSubmatch(log)
+// listenTime returns the time at which a server's log says that it began to listen for routes.
+func listenTime(log string) (time.Time, error) {
+	match := listenLine.FindStringSubmatch(log)
 	if match == nil {
-		return time.Time{}, errors.New("its log does not tell when it listens for routes")
+		return time.Time{}, errors.New("the log has no line about listening for routes")
 	}
 	return time.ParseInLocation("2006/01/02 15:04:05.000000", match[1], time.Local)
 }
 
-// Cost is what a node costs that has nothing to do.
+// Cost is the resource use of idle nodes. Each slice has one element per node.
 type Cost struct {
-	CPU   []float64 // of each node, in processors
-	Bytes []float64 // sent to the network by each node, per second
-	RSS   []float64 // of each node, in bytes
+	CPU   []float64 // CPU cores in use
+	Bytes []float64 // bytes sent to the network per second
+	RSS   []float64 // resident memory in bytes
 }
 
-// Idle measures what the nodes of a cluster cost while nothing happens.
+// Idle measures the resource use of a cluster without traffic.
 func Idle(c Contestant, count int, quiet, measured time.Duration) (cost Cost, err error) {
-	l, _, err := joined(c, count)
+	l, _, err := startAndJoin(c, count)
 	if l != nil {
 		defer l.Close()
 	}

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	queueRate = 500 // messages a second to the queue group
-	plainRate = 200 // and of each publisher to the subscribers
-	// late is how long a message may take before it counts as late. Whoever asked has given up, or
-	// thinks of it.
-	late = time.Second
+	queueRate = 500 // messages per second to the queue group
+	plainRate = 200 // messages per second from each publisher to the plain subscribers
+	// maxLatency is the delay after which a message counts as late. A typical request times out at about this
+	// point.
+	maxLatency = time.Second
 )
 
-// ledger is what became of the messages that one publisher sent to one receiver, or to one group.
+// ledger records the delivery of the messages from one publisher to one subscriber or queue group.
 type ledger struct {
 	mutex sync.Mutex
 	list  []entry
@@ -27,8 +27,8 @@ type ledger struct {
 
 // entry is one message.
 type entry struct {
-	sent, came time.Time // came is zero as long as it has not
-	count      int
+	sent, received time.Time // received is zero until the message arrives
+	count          int
 }
 
 // next notes that a message is sent now, and returns its number.
@@ -44,7 +44,7 @@ func (l *ledger) received(number uint32, now time.Time) {
 	defer l.mutex.Unlock()
 	e := &l.list[number]
 	if e.count == 0 {
-		e.came = now
+		e.received = now
 	}
 	e.count++
 }
@@ -53,20 +53,20 @@ func (l *ledger) received(number uint32, now time.Time) {
 func (l *ledger) between(from, to time.Time) []entry {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	var some []entry
+	var entries []entry
 	for _, e := range l.list {
 		if !e.sent.Before(from) && e.sent.Before(to) {
-			some = append(some, e)
+			entries = append(entries, e)
 		}
 	}
-	return some
+	return entries
 }
 
-// missed reports whether nobody got the message in time.
-func (e entry) missed() bool { return e.count == 0 || e.came.Sub(e.sent) > late }
+// missed reports whether the message was lost or late.
+func (e entry) missed() bool { return e.count == 0 || e.received.Sub(e.sent) > maxLatency }
 
-// Tally counts what became of messages.
-type Tally struct{ Sent, Lost, Late, Doubled int }
+// Tally counts messages by their outcome.
+type Tally struct{ Sent, Lost, Late, Duplicated int }
 
 func (t *Tally) add(entries []entry) {
 	for _, e := range entries {
@@ -77,23 +77,23 @@ func (t *Tally) add(entries []entry) {
 		case e.missed():
 			t.Late++
 		}
-		t.Doubled += max(0, e.count-1)
+		t.Duplicated += max(0, e.count-1)
 	}
 }
 
-// load is what clients do all the time: on the first and on the third node somebody publishes to a
-// subscriber on every node, and the first has work for a queue group with a member on the second node
-// and one on the last.
+// load is the constant client traffic of a scenario. Clients on the first and third nodes publish to a
+// subscriber on every node. A client on the first node also publishes to a queue group with members on the
+// second and last nodes.
 type load struct {
 	queue ledger
-	plain map[[2]int]*ledger // by the numbers of the nodes of the publisher and of the subscriber
+	plain map[[2]int]*ledger // keyed by the node indexes of publisher and subscriber
 
 	clients []*nats.Conn
 	stop    chan struct{}
-	works   sync.WaitGroup
+	wg      sync.WaitGroup
 }
 
-// publishers are the nodes with a publisher for the subscribers.
+// publishers are the indexes of the nodes that publish to the plain subscribers.
 var publishers = []int{0, 2}
 
 func startLoad(nodes []*lab.Node) (*load, error) {
@@ -136,9 +136,9 @@ func startLoad(nodes []*lab.Node) (*load, error) {
 	if err != nil {
 		return nil, errors.Join(err, l.close())
 	}
-	time.Sleep(500 * time.Millisecond) // for the news of the subscriptions
+	time.Sleep(500 * time.Millisecond) // let the interest propagate
 	l.every(queueRate, func(now time.Time) {
-		_ = producer.Publish("work", payload(l.queue.next(now), 0)) // what cannot be sent is lost, and counted
+		_ = producer.Publish("work", payload(l.queue.next(now), 0)) // a failed publish counts as a lost message
 	})
 	for i, publisher := range publishers {
 		l.every(plainRate, func(now time.Time) {
@@ -152,7 +152,7 @@ func startLoad(nodes []*lab.Node) (*load, error) {
 	return l, nil
 }
 
-// payload is 128 bytes, as small messages are.
+// payload returns a typical small message of 128 bytes.
 func payload(number uint32, publisher int) []byte {
 	data := make([]byte, 128)
 	binary.BigEndian.PutUint32(data, number)
@@ -160,9 +160,9 @@ func payload(number uint32, publisher int) []byte {
 	return data
 }
 
-// every calls do so many times a second until the load ends. What is late is made up for.
+// every calls do rate times per second until the load stops. It catches up after a delay.
 func (l *load) every(rate int, do func(now time.Time)) {
-	l.works.Go(func() {
+	l.wg.Go(func() {
 		tick := time.NewTicker(max(time.Second/time.Duration(rate), 2*time.Millisecond))
 		defer tick.Stop()
 		began, done := time.Now(), 0
@@ -179,11 +179,11 @@ func (l *load) every(rate int, do func(now time.Time)) {
 	})
 }
 
-// finish ends the load, and waits for what is still on its way.
+// finish stops the load and waits for messages in flight.
 func (l *load) finish() {
 	close(l.stop)
-	l.works.Wait()
-	time.Sleep(late + 500*time.Millisecond)
+	l.wg.Wait()
+	time.Sleep(maxLatency + 500*time.Millisecond)
 }
 
 func (l *load) close() error {

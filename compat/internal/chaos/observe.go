@@ -12,44 +12,44 @@ import (
 	"shoal/compat/internal/lab"
 )
 
-// Seconds is a time that something took, [Never] if it was not seen to happen, or [Unmeasured].
+// Seconds is a measured duration, [Never] or [Unmeasured].
 type Seconds float64
 
-// Never is later than anything.
+// Never means that the event was not observed. It is greater than any duration.
 var Never = Seconds(math.Inf(1))
 
-// Unmeasured is no time.
+// Unmeasured means that the scenario does not measure the value.
 var Unmeasured = Seconds(math.NaN())
 
-// Measured reports whether there is such a time.
+// Measured reports whether s is a duration or [Never].
 func (s Seconds) Measured() bool { return !math.IsNaN(float64(s)) }
 
-// Happened reports whether it was seen to happen.
+// Happened reports whether the event was observed.
 func (s Seconds) Happened() bool { return s.Measured() && !math.IsInf(float64(s), 0) }
 
 func since(from, to time.Time) Seconds { return Seconds(max(0, to.Sub(from).Seconds())) }
 
-// observer looks at what some nodes say of their peers.
+// observer records the peers and client URLs that some nodes report.
 type observer struct {
 	nodes    []*lab.Node
 	watchers []*lab.Watcher
 
 	mutex  sync.Mutex
-	routes [][]seen // of each node
+	routes [][]peerSample // indexed by node
 
-	stop  chan struct{}
-	works sync.WaitGroup
+	stop chan struct{}
+	wg   sync.WaitGroup
 }
 
-// seen are the names of a node's peers at some time.
-type seen struct {
+// peerSample holds the names of a node's peers at one moment.
+type peerSample struct {
 	at    time.Time
 	peers map[string]bool
 }
 
-// observe begins to look at the nodes.
+// observe starts observing the nodes.
 func observe(nodes []*lab.Node) (*observer, error) {
-	o := &observer{nodes: nodes, routes: make([][]seen, len(nodes)), stop: make(chan struct{})}
+	o := &observer{nodes: nodes, routes: make([][]peerSample, len(nodes)), stop: make(chan struct{})}
 	for i, n := range nodes {
 		w, err := n.Watch()
 		if err != nil {
@@ -57,12 +57,12 @@ func observe(nodes []*lab.Node) (*observer, error) {
 			return nil, err
 		}
 		o.watchers = append(o.watchers, w)
-		o.works.Go(func() { o.poll(i) })
+		o.wg.Go(func() { o.poll(i) })
 	}
 	return o, nil
 }
 
-// poll asks a node for its routes, again and again.
+// poll samples the routes of node i until the observer is closed.
 func (o *observer) poll(i int) {
 	tick := time.NewTicker(25 * time.Millisecond)
 	defer tick.Stop()
@@ -74,23 +74,23 @@ func (o *observer) poll(i int) {
 		}
 		if peers, err := o.nodes[i].Peers(); err == nil {
 			o.mutex.Lock()
-			o.routes[i] = append(o.routes[i], seen{time.Now(), peers})
+			o.routes[i] = append(o.routes[i], peerSample{time.Now(), peers})
 			o.mutex.Unlock()
 		}
 	}
 }
 
-// outOfURLs returns when the last of the nodes stopped telling clients of any of those that are gone,
-// if all have, since some time.
+// outOfURLs returns when the last observed node stopped advertising the failed nodes to clients. It reports
+// false unless every observed node stopped at or after since.
 func (o *observer) outOfURLs(since time.Time, gone func(observer, other *lab.Node) bool, all []*lab.Node) (time.Time, bool) {
 	var last time.Time
 	for i, w := range o.watchers {
 		var at time.Time
-		for _, told := range slices.Backward(w.Told()) {
-			if slices.ContainsFunc(all, func(n *lab.Node) bool { return gone(o.nodes[i], n) && told.URLs[n.Addr()] }) {
+		for _, update := range slices.Backward(w.Updates()) {
+			if slices.ContainsFunc(all, func(n *lab.Node) bool { return gone(o.nodes[i], n) && update.URLs[n.Addr()] }) {
 				break
 			}
-			at = told.At
+			at = update.At
 		}
 		if at.IsZero() || at.Before(since) {
 			return at, false
@@ -100,7 +100,7 @@ func (o *observer) outOfURLs(since time.Time, gone func(observer, other *lab.Nod
 	return last, true
 }
 
-// outOfRoutes likewise returns when the last node had no route to any of them.
+// outOfRoutes is like outOfURLs, but returns when the last route to a failed node was removed.
 func (o *observer) outOfRoutes(since time.Time, gone func(observer, other *lab.Node) bool, all []*lab.Node) (time.Time, bool) {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
@@ -121,16 +121,15 @@ func (o *observer) outOfRoutes(since time.Time, gone func(observer, other *lab.N
 	return last, true
 }
 
-// withdrawn counts how often an address was taken back from clients, and a peer was missing among the
-// routes that had been there before, both between two times.
+// withdrawn counts the client URLs and the routes that disappeared between from and to.
 func (o *observer) withdrawn(from, to time.Time) (urls, routes int) {
 	for _, w := range o.watchers {
 		var before map[string]bool
-		for _, told := range w.Told() {
-			if told.At.After(from) && told.At.Before(to) {
-				urls += missing(before, told.URLs)
+		for _, update := range w.Updates() {
+			if update.At.After(from) && update.At.Before(to) {
+				urls += missing(before, update.URLs)
 			}
-			before = told.URLs
+			before = update.URLs
 		}
 	}
 	o.mutex.Lock()
@@ -147,7 +146,7 @@ func (o *observer) withdrawn(from, to time.Time) (urls, routes int) {
 	return urls, routes
 }
 
-// missing counts what is in one set and not in the other.
+// missing counts the keys that are in before but not in now.
 func missing(before, now map[string]bool) (n int) {
 	for key := range before {
 		if !now[key] {
@@ -159,7 +158,7 @@ func missing(before, now map[string]bool) (n int) {
 
 func (o *observer) close() {
 	close(o.stop)
-	o.works.Wait()
+	o.wg.Wait()
 	for _, w := range o.watchers {
 		w.Close()
 	}
@@ -172,17 +171,16 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// awaitMesh waits until a client on each node gets answers from a responder on every other one, and
-// goes on getting them for the time settle. It returns how long it took, since a time, until the first
-// of those answers had come for the last pair of nodes; a node that has just been started may need a
-// while to accept clients.
-func awaitMesh(nodes []*lab.Node, since0 time.Time, settle, patience time.Duration) (Seconds, error) {
-	m := &meeting{works: make([][]time.Time, len(nodes)), stop: make(chan struct{})}
+// awaitMesh waits until requests between every pair of nodes have succeeded without interruption for settle.
+// It returns the time from start until the last pair began to succeed. It retries connecting, because a
+// restarted node may not accept clients yet.
+func awaitMesh(nodes []*lab.Node, start time.Time, settle, timeout time.Duration) (Seconds, error) {
+	m := &meshProbe{okSince: make([][]time.Time, len(nodes)), stop: make(chan struct{})}
 	defer m.close()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	clients := make([]*nats.Conn, len(nodes))
 	for i, n := range nodes {
-		m.works[i] = make([]time.Time, len(nodes))
+		m.okSince[i] = make([]time.Time, len(nodes))
 		for {
 			nc, err := n.Connect(nats.Timeout(time.Second))
 			if err == nil {
@@ -203,40 +201,40 @@ func awaitMesh(nodes []*lab.Node, since0 time.Time, settle, patience time.Durati
 	for i := range nodes {
 		for j := range nodes {
 			if i != j {
-				m.asking.Go(func() { m.ask(clients[i], fence(nodes[j]), &m.works[i][j]) })
+				m.wg.Go(func() { m.requestLoop(clients[i], fence(nodes[j]), &m.okSince[i][j]) })
 			}
 		}
 	}
 	for time.Now().Before(deadline) {
 		if last, ok := m.settled(settle); ok {
-			return since(since0, last), nil
+			return since(start, last), nil
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return Never, fmt.Errorf("no full mesh within %v: %s", patience, m.describe(nodes))
+	return Never, fmt.Errorf("no full mesh within %v: %s", timeout, m.describe(nodes))
 }
 
 func fence(n *lab.Node) string { return "fence." + n.Name }
 
-// meeting is what awaitMesh keeps account of.
-type meeting struct {
+// meshProbe is the state of awaitMesh.
+type meshProbe struct {
 	clients []*nats.Conn
 	stop    chan struct{}
-	asking  sync.WaitGroup
+	wg      sync.WaitGroup
 
-	mutex sync.Mutex
-	works [][]time.Time // since when one gets answers from the other, zero if not
+	mutex   sync.Mutex
+	okSince [][]time.Time // since when requests from node i to node j succeed; zero while they fail
 }
 
-func (m *meeting) ask(nc *nats.Conn, subject string, works *time.Time) {
+func (m *meshProbe) requestLoop(nc *nats.Conn, subject string, okSince *time.Time) {
 	for {
 		_, err := nc.Request(subject, nil, 300*time.Millisecond)
 		m.mutex.Lock()
 		switch {
 		case err != nil:
-			*works = time.Time{}
-		case works.IsZero():
-			*works = time.Now()
+			*okSince = time.Time{}
+		case okSince.IsZero():
+			*okSince = time.Now()
 		}
 		m.mutex.Unlock()
 		select {
@@ -247,10 +245,10 @@ func (m *meeting) ask(nc *nats.Conn, subject string, works *time.Time) {
 	}
 }
 
-func (m *meeting) settled(settle time.Duration) (last time.Time, ok bool) {
+func (m *meshProbe) settled(settle time.Duration) (last time.Time, ok bool) {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	for i, row := range m.works {
+	for i, row := range m.okSince {
 		for j, at := range row {
 			if i != j && at.IsZero() {
 				return last, false
@@ -261,10 +259,10 @@ func (m *meeting) settled(settle time.Duration) (last time.Time, ok bool) {
 	return last, time.Since(last) > settle
 }
 
-func (m *meeting) describe(nodes []*lab.Node) (text string) {
+func (m *meshProbe) describe(nodes []*lab.Node) (text string) {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	for i, row := range m.works {
+	for i, row := range m.okSince {
 		for j, at := range row {
 			if i != j && at.IsZero() {
 				text += fmt.Sprintf("%s gets no answer from %s; ", nodes[i].Name, nodes[j].Name)
@@ -274,10 +272,10 @@ func (m *meeting) describe(nodes []*lab.Node) (text string) {
 	return text
 }
 
-func (m *meeting) close() {
+func (m *meshProbe) close() {
 	close(m.stop)
 	for _, nc := range m.clients {
 		nc.Close()
 	}
-	m.asking.Wait()
+	m.wg.Wait()
 }

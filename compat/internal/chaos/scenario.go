@@ -1,4 +1,3 @@
-// Package chaos breaks clusters in a [lab] and measures what their clients see of it.
 package chaos
 
 import (
@@ -17,47 +16,47 @@ type Contestant struct {
 	Name  string
 	Kind  broker.Kind
 	Flags []string
-	// Join is the flag that names the first node, by default the usual one.
+	// Join is the flag that names the seed node. See [lab.Options] for the default.
 	Join string
 }
 
-// Settings are how long things take.
+// Settings holds the durations and the log destination of a scenario.
 type Settings struct {
 	// Split is how long a partition lasts.
 	Split time.Duration
 	// Fault is how long a cable is broken.
 	Fault time.Duration
-	// Patience is how long a node stays frozen if nobody notices.
-	Patience time.Duration
+	// DetectTimeout is how long a node stays down or frozen if its peers do not detect the failure.
+	DetectTimeout time.Duration
 	// Settle is how long a mesh must work to count as healed.
 	Settle time.Duration
-	// Logs gets what all nodes have printed, after each run.
+	// Logs receives the logs of all nodes after each run.
 	Logs io.Writer
 }
 
-// nodes is how many there are in a cluster that is broken.
-const nodes = 4
+// clusterSize is the number of nodes in a fault scenario.
+const clusterSize = 4
 
-// healTime is how long a cluster may take to heal before it counts as not healed.
-const healTime = 2 * time.Minute
+// healTimeout limits the wait for a cluster to recover.
+const healTimeout = 2 * time.Minute
 
-// Outcome is what clients saw of a broken cluster.
+// Outcome describes the effect of a fault on clients.
 type Outcome struct {
-	OutOfQueues Seconds // since when no message was chosen for a node that was gone
-	OutOfURLs   Seconds // when the last server stopped telling clients of it
-	OutOfRoutes Seconds // when the last server had no route to it
-	Healed      Seconds // after the end of the fault, until everybody got answers from everybody
+	OutOfQueues Seconds // time until no more queue messages went to the failed node
+	OutOfURLs   Seconds // time until no server advertised the failed node to clients
+	OutOfRoutes Seconds // time until no server had a route to the failed node
+	Healed      Seconds // time from the end of the fault until requests succeeded between all nodes
 
-	Withdrawn int // addresses that clients were told of no more although their nodes worked
-	Cut       int // routes that were cut although both nodes worked
+	Withdrawn int // client URLs that were withdrawn although their nodes were running
+	Cut       int // routes that were closed although both nodes were running
 
-	Queue    Tally // messages to the queue group
-	Noticing Tally // those of them that were sent before all routes to the node were gone
-	After    Tally // those that were sent between that and the end of the fault
-	Plain    Tally // messages to subscribers between whom and the publisher all nodes worked
+	Queue           Tally // messages to the queue group
+	BeforeDetection Tally // queue messages sent before all routes to the failed node were closed
+	AfterDetection  Tally // queue messages sent after that, until the end of the fault
+	Plain           Tally // messages between plain publishers and subscribers that could still reach each other
 }
 
-// run is a cluster that works and has load.
+// run is a running cluster under load.
 type run struct {
 	*lab.Lab
 	settings Settings
@@ -65,9 +64,9 @@ type run struct {
 	observer *observer
 }
 
-// with calls a function with a cluster that works.
-func with(c Contestant, s Settings, cables bool, observed func(nodes []*lab.Node) []*lab.Node, do func(r *run) (Outcome, error)) (out Outcome, err error) {
-	l, err := lab.New(lab.Options{Nodes: nodes, Kind: c.Kind, Flags: c.Flags, Join: c.Join, Cables: cables})
+// withCluster starts a cluster, puts it under load and calls do.
+func withCluster(c Contestant, s Settings, cables bool, observed func(nodes []*lab.Node) []*lab.Node, do func(r *run) (Outcome, error)) (out Outcome, err error) {
+	l, err := lab.New(lab.Options{Nodes: clusterSize, Kind: c.Kind, Flags: c.Flags, Join: c.Join, Cables: cables})
 	if err != nil {
 		return out, err
 	}
@@ -96,106 +95,106 @@ func with(c Contestant, s Settings, cables bool, observed func(nodes []*lab.Node
 	return do(r)
 }
 
-func everybody(nodes []*lab.Node) []*lab.Node { return nodes }
+func allNodes(nodes []*lab.Node) []*lab.Node { return nodes }
 
 func survivors(nodes []*lab.Node) []*lab.Node { return nodes[:len(nodes)-1] }
 
 // Kill kills the last node, and starts it again on its address.
 func Kill(c Contestant, s Settings) (Outcome, error) {
-	return with(c, s, false, survivors, func(r *run) (Outcome, error) {
-		return r.lose((*lab.Node).Kill, (*lab.Node).Launch)
+	return withCluster(c, s, false, survivors, func(r *run) (Outcome, error) {
+		return r.failNode((*lab.Node).Kill, (*lab.Node).Launch)
 	})
 }
 
 // Leave asks the last node to stop, and starts it again.
 func Leave(c Contestant, s Settings) (Outcome, error) {
-	return with(c, s, false, survivors, func(r *run) (Outcome, error) {
-		return r.lose((*lab.Node).Terminate, func(n *lab.Node) error {
-			return errors.Join(n.AwaitEnd(), n.Launch())
+	return withCluster(c, s, false, survivors, func(r *run) (Outcome, error) {
+		return r.failNode((*lab.Node).Terminate, func(n *lab.Node) error {
+			return errors.Join(n.AwaitExit(), n.Launch())
 		})
 	})
 }
 
-// Freeze stops the process of the last node and has it go on.
+// Freeze suspends the process of the last node and then resumes it.
 func Freeze(c Contestant, s Settings) (Outcome, error) {
-	return with(c, s, false, survivors, func(r *run) (Outcome, error) {
-		return r.lose((*lab.Node).Freeze, (*lab.Node).Thaw)
+	return withCluster(c, s, false, survivors, func(r *run) (Outcome, error) {
+		return r.failNode((*lab.Node).Freeze, (*lab.Node).Thaw)
 	})
 }
 
-// lose does something to the last node, waits until all others have noticed, and takes it back.
-func (r *run) lose(do, undo func(*lab.Node) error) (out Outcome, err error) {
+// failNode applies do to the last node, waits until the other nodes detect the failure, and applies undo.
+func (r *run) failNode(do, undo func(*lab.Node) error) (out Outcome, err error) {
 	victim := r.Nodes[len(r.Nodes)-1]
 	gone := func(_, other *lab.Node) bool { return other == victim }
 	began := time.Now()
 	if err := do(victim); err != nil {
 		return out, err
 	}
-	r.awaitNotice(began, gone)
-	r.detection(&out, began, gone)
-	mended := time.Now()
+	r.awaitDetection(began, gone)
+	r.recordDetection(&out, began, gone)
+	repaired := time.Now()
 	if err := undo(victim); err != nil {
 		return out, err
 	}
-	out.Healed, err = awaitMesh(r.Nodes, mended, r.settings.Settle, healTime)
-	r.count(&out, began, mended, func(publisher, subscriber *lab.Node) bool { return publisher != victim && subscriber != victim })
+	out.Healed, err = awaitMesh(r.Nodes, repaired, r.settings.Settle, healTimeout)
+	r.count(&out, began, repaired, func(publisher, subscriber *lab.Node) bool { return publisher != victim && subscriber != victim })
 	return out, err
 }
 
-// Partition takes the line between the halves of the network away, and puts it back.
+// Partition splits the network into two halves and then reconnects them.
 func Partition(c Contestant, s Settings) (Outcome, error) {
-	return with(c, s, false, everybody, func(r *run) (out Outcome, err error) {
+	return withCluster(c, s, false, allNodes, func(r *run) (out Outcome, err error) {
 		left, _ := r.Halves()
 		apart := func(a, b *lab.Node) bool { return slices.Contains(left, a) != slices.Contains(left, b) }
 		began := time.Now()
-		if err := r.Part(); err != nil {
+		if err := r.Partition(); err != nil {
 			return out, err
 		}
 		time.Sleep(s.Split)
-		r.detection(&out, began, apart)
-		mended := time.Now()
-		if err := r.Mend(); err != nil {
+		r.recordDetection(&out, began, apart)
+		repaired := time.Now()
+		if err := r.Heal(); err != nil {
 			return out, err
 		}
-		out.Healed, err = awaitMesh(r.Nodes, mended, s.Settle, healTime)
-		r.count(&out, began, mended, func(publisher, subscriber *lab.Node) bool { return !apart(publisher, subscriber) })
+		out.Healed, err = awaitMesh(r.Nodes, repaired, s.Settle, healTimeout)
+		r.count(&out, began, repaired, func(publisher, subscriber *lab.Node) bool { return !apart(publisher, subscriber) })
 		return out, err
 	})
 }
 
-// Break puts a fault on the cables of some nodes, and takes it away again.
+// Break applies a fault to the cables of the selected nodes and then removes it.
 func Break(c Contestant, s Settings, fault lab.Fault, which func(nodes []*lab.Node) []*lab.Node) (Outcome, error) {
-	return with(c, s, true, everybody, func(r *run) (out Outcome, err error) {
+	return withCluster(c, s, true, allNodes, func(r *run) (out Outcome, err error) {
 		broken := which(r.Nodes)
 		began := time.Now()
 		for _, n := range broken {
 			n.Break(fault)
 		}
 		time.Sleep(s.Fault)
-		mended := time.Now()
+		repaired := time.Now()
 		for _, n := range broken {
 			n.Break(lab.Fault{})
 		}
-		out.Withdrawn, out.Cut = r.observer.withdrawn(began, mended)
+		out.Withdrawn, out.Cut = r.observer.withdrawn(began, repaired)
 		out.OutOfQueues, out.OutOfURLs, out.OutOfRoutes = Unmeasured, Unmeasured, Unmeasured
-		out.Healed, err = awaitMesh(r.Nodes, mended, s.Settle, healTime)
-		r.count(&out, began, mended, func(_, _ *lab.Node) bool { return true })
+		out.Healed, err = awaitMesh(r.Nodes, repaired, s.Settle, healTimeout)
+		r.count(&out, began, repaired, func(_, _ *lab.Node) bool { return true })
 		return out, err
 	})
 }
 
-// Busy keeps all processors busy with something else.
+// Busy loads all CPUs with unrelated processes.
 func Busy(c Contestant, s Settings) (Outcome, error) {
 	return Break(c, s, lab.Fault{}, func(nodes []*lab.Node) []*lab.Node {
-		burn(s.Fault)
+		burnCPU(s.Fault)
 		return nodes
 	})
 }
 
-// awaitNotice waits until everybody has noticed who is gone, or has had the time for it, and a bit
-// longer, to see whether it stays like that.
-func (r *run) awaitNotice(began time.Time, gone func(observer, other *lab.Node) bool) {
-	for time.Since(began) < r.settings.Patience {
+// awaitDetection waits until all observed nodes have detected the failure, or until the timeout. It then
+// waits a little longer to see whether that state is stable.
+func (r *run) awaitDetection(began time.Time, gone func(observer, other *lab.Node) bool) {
+	for time.Since(began) < r.settings.DetectTimeout {
 		_, urls := r.observer.outOfURLs(began, gone, r.Nodes)
 		_, routes := r.observer.outOfRoutes(began, gone, r.Nodes)
 		if urls && routes {
@@ -206,8 +205,8 @@ func (r *run) awaitNotice(began time.Time, gone func(observer, other *lab.Node) 
 	time.Sleep(3 * time.Second)
 }
 
-// detection tells when who is gone was noticed. It has to be asked before they come back.
-func (r *run) detection(out *Outcome, began time.Time, gone func(observer, other *lab.Node) bool) {
+// recordDetection stores the detection times in out. Call it before the failed nodes return.
+func (r *run) recordDetection(out *Outcome, began time.Time, gone func(observer, other *lab.Node) bool) {
 	out.OutOfURLs, out.OutOfRoutes = Never, Never
 	if at, ok := r.observer.outOfURLs(began, gone, r.Nodes); ok {
 		out.OutOfURLs = since(began, at)
@@ -217,26 +216,26 @@ func (r *run) detection(out *Outcome, began time.Time, gone func(observer, other
 	}
 }
 
-// count ends the load and tells what became of the messages.
-func (r *run) count(out *Outcome, began, mended time.Time, concerned func(publisher, subscriber *lab.Node) bool) {
+// count stops the load and stores the message counts in out.
+func (r *run) count(out *Outcome, began, repaired time.Time, concerned func(publisher, subscriber *lab.Node) bool) {
 	r.load.finish()
 	end := time.Now()
 	out.Queue.add(r.load.queue.between(began, end))
-	noticed := mended
+	noticed := repaired
 	if out.OutOfRoutes.Happened() {
 		noticed = began.Add(time.Duration(float64(out.OutOfRoutes) * float64(time.Second)))
 	}
-	out.Noticing.add(r.load.queue.between(began, noticed))
-	out.After.add(r.load.queue.between(noticed, mended))
+	out.BeforeDetection.add(r.load.queue.between(began, noticed))
+	out.AfterDetection.add(r.load.queue.between(noticed, repaired))
 	if out.OutOfQueues.Measured() {
 		out.OutOfQueues = 0
-		for _, e := range r.load.queue.between(began, mended.Add(-late)) {
+		for _, e := range r.load.queue.between(began, repaired.Add(-maxLatency)) {
 			if e.missed() {
 				out.OutOfQueues = since(began, e.sent)
 			}
 		}
-		// One that goes on until the end of the fault has not ended.
-		if mended.Add(-2 * late).Before(began.Add(time.Duration(float64(out.OutOfQueues) * float64(time.Second)))) {
+		// If messages were missed until the end of the fault, the node never left the queue group.
+		if repaired.Add(-2 * maxLatency).Before(began.Add(time.Duration(float64(out.OutOfQueues) * float64(time.Second)))) {
 			out.OutOfQueues = Never
 		}
 	}

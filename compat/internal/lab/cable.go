@@ -11,20 +11,20 @@ import (
 	"unsafe"
 )
 
-// Fault is what is wrong with a cable.
+// Fault describes the packet loss, delay and bandwidth limit of a cable.
 type Fault struct {
-	// Loss is the share of the packets to the node that get lost, from 0 to 1.
+	// Loss is the fraction of packets to the node that are dropped, from 0 to 1.
 	Loss float64
-	// OnlyUDP spares all others.
+	// OnlyUDP restricts Loss to UDP packets.
 	OnlyUDP bool
 	// Delay is how long a packet takes in each direction.
 	Delay time.Duration
-	// Rate is how many bytes a second fit through in each direction, 0 for any number.
+	// Rate is the bandwidth in each direction in bytes per second. Zero means unlimited.
 	Rate float64
 }
 
-// cable joins the interface of a node to the switch by a relay in this process, which has faults on
-// demand. Kernels have netem for it, but many are built without.
+// cable connects a node's interface to the switch through a relay in this process that can inject faults. It
+// replaces netem, which many kernels lack.
 type cable struct {
 	near, far *os.File // the node's end and the switch's
 
@@ -32,8 +32,8 @@ type cable struct {
 	fault Fault
 }
 
-// queueTime is how long a packet may wait for a slow cable before it is dropped.
-const queueTime = 500 * time.Millisecond
+// maxQueueDelay is how long a packet may wait for a slow cable before it is dropped.
+const maxQueueDelay = 500 * time.Millisecond
 
 // plug makes an interface in each of two namespaces, with a cable between them.
 func plug(node *Namespace, name string, fabric *Namespace, port string) (*cable, error) {
@@ -72,7 +72,7 @@ func tap(n *Namespace, name string) (file *os.File, err error) {
 			err = fmt.Errorf("make the interface %s: %w", name, errno)
 			return
 		}
-		file = os.NewFile(uintptr(fd), name) // after the ioctl, which readies it for being waited for
+		file = os.NewFile(uintptr(fd), name) // the descriptor can be polled only after the ioctl
 	})
 	return file, err
 }
@@ -94,18 +94,18 @@ func (c *cable) close() {
 	c.far.Close()
 }
 
-// packet is one that is on its way.
+// packet is a packet in flight.
 type packet struct {
 	data   []byte
 	arrive time.Time
 }
 
-// relay passes packets on in one direction until the cable is closed.
+// relay forwards packets in one direction until the cable is closed.
 func (c *cable) relay(from, to *os.File, toNode bool) {
-	way := make(chan packet, 1<<14)
-	defer close(way)
+	inFlight := make(chan packet, 1<<14)
+	defer close(inFlight)
 	go func() {
-		for p := range way {
+		for p := range inFlight {
 			time.Sleep(time.Until(p.arrive))
 			_, _ = to.Write(p.data) // an interface that is down loses packets
 		}
@@ -118,7 +118,7 @@ func (c *cable) relay(from, to *os.File, toNode bool) {
 			return
 		}
 		if err != nil || n == 0 {
-			time.Sleep(time.Millisecond) // not up yet
+			time.Sleep(time.Millisecond) // the interface is not up yet
 			continue
 		}
 		f, now := c.get(), time.Now()
@@ -129,13 +129,13 @@ func (c *cable) relay(from, to *os.File, toNode bool) {
 			free = now
 		}
 		if f.Rate > 0 {
-			if free.Sub(now) > queueTime {
+			if free.Sub(now) > maxQueueDelay {
 				continue
 			}
 			free = free.Add(time.Duration(float64(n) / f.Rate * float64(time.Second)))
 		}
 		select {
-		case way <- packet{append([]byte(nil), buffer[:n]...), free.Add(f.Delay)}:
+		case inFlight <- packet{append([]byte(nil), buffer[:n]...), free.Add(f.Delay)}:
 		default:
 		}
 	}

@@ -1,9 +1,3 @@
-// Package lab runs clusters on networks that can be broken: each node is in a network namespace of
-// its own, and those are joined by two bridges with one line between them.
-//
-// Who measures is not on that network. Clients are connected inside the namespace of their node,
-// over its loopback interface, so that no broken network comes between them. Nothing outlives the
-// process, not even when it is killed: namespaces have no names, and nodes die with their parent.
 package lab
 
 import (
@@ -19,13 +13,13 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// Check reports why no lab can be made here.
+// Check returns an error if this machine cannot run a lab.
 func Check() error {
 	if os.Geteuid() != 0 {
 		return errors.New("only root may make network namespaces")
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
-		return errors.New("the program ip is missing, which iproute2 has")
+		return errors.New("the ip command is missing: install iproute2")
 	}
 	l, err := New(Options{Nodes: 2, Kind: broker.Shoal, Cables: true})
 	if err != nil {
@@ -35,17 +29,18 @@ func Check() error {
 	return nil
 }
 
-// Options say what lab to make.
+// Options configures a lab.
 type Options struct {
-	// Nodes is how many there are, at most 200.
+	// Nodes is the number of nodes, at most 200.
 	Nodes int
-	// Kind is the program that they run.
+	// Kind is the program that the nodes run.
 	Kind broker.Kind
-	// Flags are more flags for all nodes.
+	// Flags are extra flags for all nodes.
 	Flags []string
-	// Join is the flag of the nodes that names the first node, --join by default for shoal.
+	// Join is the flag that names the seed node. The default is --join for shoal and --routes for
+	// nats-server.
 	Join string
-	// Cables has a relay of this process between each node and its bridge, for [Node.Break].
+	// Cables inserts a relay between each node and its bridge. [Node.Break] requires it.
 	Cables bool
 }
 
@@ -56,7 +51,7 @@ type Lab struct {
 	fabric *Namespace
 }
 
-// New makes the network, and starts no node yet. Close it at the end.
+// New creates the network but starts no node. The caller must call Close.
 func New(o Options) (_ *Lab, err error) {
 	if o.Join == "" {
 		o.Join = "--routes"
@@ -64,7 +59,7 @@ func New(o Options) (_ *Lab, err error) {
 			o.Join = "--join"
 		}
 	}
-	credentials := "lab:" + rand.Text() + "@" // that nodes know each other by
+	credentials := "lab:" + rand.Text() + "@" // route credentials
 	l := &Lab{}
 	defer func() {
 		if err != nil {
@@ -84,7 +79,7 @@ func New(o Options) (_ *Lab, err error) {
 	}
 	for i := range o.Nodes {
 		n := &Node{Name: fmt.Sprintf("node-%d", i+1), IP: fmt.Sprintf("10.77.0.%d", i+1), kind: o.Kind, right: i >= o.Nodes/2}
-		if n.space, err = NewNamespace(); err != nil {
+		if n.namespace, err = NewNamespace(); err != nil {
 			return nil, err
 		}
 		l.Nodes = append(l.Nodes, n)
@@ -95,7 +90,7 @@ func New(o Options) (_ *Lab, err error) {
 		if i > 0 {
 			first := l.Nodes[0].IP + ":" + clusterPort
 			if o.Join == "--routes" {
-				first = credentials + first // --join needs none
+				first = credentials + first // --join needs no credentials in the URL
 			}
 			n.flags = append(n.flags, o.Join, "nats://"+first)
 		}
@@ -104,7 +99,7 @@ func New(o Options) (_ *Lab, err error) {
 		}
 	}
 	if o.Nodes > manyNodes {
-		if err := l.introduce(); err != nil {
+		if err := l.addARPEntries(); err != nil {
 			return nil, err
 		}
 	}
@@ -114,10 +109,10 @@ func New(o Options) (_ *Lab, err error) {
 // connect joins a node to its bridge.
 func (l *Lab) connect(n *Node, port string, cables bool) (err error) {
 	if cables {
-		if n.cable, err = plug(n.space, "eth0", l.fabric, port); err != nil {
+		if n.cable, err = plug(n.namespace, "eth0", l.fabric, port); err != nil {
 			return err
 		}
-	} else if err := l.fabric.IP(fmt.Sprintf("link add %s type veth peer name eth0 netns %d", port, n.space.thread)); err != nil {
+	} else if err := l.fabric.IP(fmt.Sprintf("link add %s type veth peer name eth0 netns %d", port, n.namespace.thread)); err != nil {
 		return err
 	}
 	bridge := "left"
@@ -127,30 +122,30 @@ func (l *Lab) connect(n *Node, port string, cables bool) (err error) {
 	if err := l.fabric.IP("link set " + port + " master " + bridge + " up"); err != nil {
 		return err
 	}
-	return n.space.IP("link set eth0 address "+hardware(n.IP), "addr add "+n.IP+"/16 dev eth0", "link set eth0 up")
+	return n.namespace.IP("link set eth0 address "+macAddress(n.IP), "addr add "+n.IP+"/16 dev eth0", "link set eth0 up")
 }
 
-// hardware is the address of the interface that has an IP address.
-func hardware(ip string) string {
+// macAddress returns the MAC address of the interface with the given IP address.
+func macAddress(ip string) string {
 	parts := strings.Split(ip, ".")
 	last, _ := strconv.Atoi(parts[len(parts)-1])
 	return fmt.Sprintf("02:00:0a:4d:00:%02x", last)
 }
 
-// manyNodes is from when on nodes are told each other's hardware addresses. The kernel's table of
-// those it has asked for is one for all namespaces, and holds 1024 of them unless told otherwise.
+// manyNodes is the cluster size above which nodes get static ARP entries. All namespaces share the kernel's
+// table of dynamic entries, which holds 1024 by default.
 const manyNodes = 20
 
-// introduce tells all nodes each other's hardware addresses.
-func (l *Lab) introduce() error {
+// addARPEntries gives every node a static ARP entry for every other node.
+func (l *Lab) addARPEntries() error {
 	for _, n := range l.Nodes {
 		var lines []string
 		for _, other := range l.Nodes {
 			if other != n {
-				lines = append(lines, fmt.Sprintf("neigh add %s lladdr %s dev eth0 nud permanent", other.IP, hardware(other.IP)))
+				lines = append(lines, fmt.Sprintf("neigh add %s lladdr %s dev eth0 nud permanent", other.IP, macAddress(other.IP)))
 			}
 		}
-		if err := n.space.IP(lines...); err != nil {
+		if err := n.namespace.IP(lines...); err != nil {
 			return err
 		}
 	}
@@ -173,13 +168,13 @@ func (l *Lab) Start() error {
 	return errors.Join(errs...)
 }
 
-// Part takes the line between the two halves of the network away.
-func (l *Lab) Part() error { return l.fabric.IP("link set line down") }
+// Partition takes down the link between the two halves of the network.
+func (l *Lab) Partition() error { return l.fabric.IP("link set line down") }
 
-// Mend puts it back.
-func (l *Lab) Mend() error { return l.fabric.IP("link set line up") }
+// Heal brings the link between the halves up again.
+func (l *Lab) Heal() error { return l.fabric.IP("link set line up") }
 
-// Halves returns the nodes on either side of the line.
+// Halves returns the nodes on each side of the link.
 func (l *Lab) Halves() (left, right []*Node) {
 	for _, n := range l.Nodes {
 		if n.right {
@@ -191,23 +186,23 @@ func (l *Lab) Halves() (left, right []*Node) {
 	return left, right
 }
 
-// logLines are the lines of each node's log that are shown of clusters with many nodes.
-const logLines = 5
+// maxLogLines is how many lines of each node's log are shown for a large cluster.
+const maxLogLines = 5
 
-// Log is what the nodes have printed.
+// Log returns the output of all nodes.
 func (l *Lab) Log() string {
 	var out strings.Builder
 	for _, n := range l.Nodes {
 		log := n.Log()
-		if lines := strings.Split(strings.TrimSpace(log), "\n"); len(l.Nodes) > manyNodes && len(lines) > logLines {
-			log = "...\n" + strings.Join(lines[len(lines)-logLines:], "\n") + "\n"
+		if lines := strings.Split(strings.TrimSpace(log), "\n"); len(l.Nodes) > manyNodes && len(lines) > maxLogLines {
+			log = "...\n" + strings.Join(lines[len(lines)-maxLogLines:], "\n") + "\n"
 		}
 		fmt.Fprintf(&out, "--- %s\n%s", n.Name, log)
 	}
 	return out.String()
 }
 
-// Close kills all nodes and takes the network away.
+// Close kills all nodes and removes the network.
 func (l *Lab) Close() {
 	var closing sync.WaitGroup
 	for _, n := range l.Nodes {

@@ -27,28 +27,28 @@ func makeLab(t *testing.T, cables bool) *Lab {
 	return l
 }
 
-// arrive sends packets from one node to another, and returns how many arrive and how long it takes
-// from the first that is sent to the last that arrives.
-func arrive(t *testing.T, from, to *Node, count int) (arrived int, took time.Duration) {
+// sendPackets sends UDP packets from one node to another. It returns how many arrive, and the time from the
+// first send to the last arrival.
+func sendPackets(t *testing.T, from, to *Node, count int) (arrived int, took time.Duration) {
 	t.Helper()
 	var (
 		in  net.PacketConn
 		out net.Conn
 		err error
 	)
-	to.space.Do(func() { in, err = net.ListenPacket("udp4", ":9000") })
+	to.namespace.Do(func() { in, err = net.ListenPacket("udp4", ":9000") })
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer in.Close()
-	if out, err = from.space.Dial("udp4", to.IP+":9000"); err != nil {
+	if out, err = from.namespace.Dial("udp4", to.IP+":9000"); err != nil {
 		t.Fatal(err)
 	}
 	defer out.Close()
 	began := time.Now()
 	go func() {
 		for range count {
-			_, _ = out.Write(make([]byte, 1000)) // nobody listens any more when it is too late
+			_, _ = out.Write(make([]byte, 1000)) // fails once the receiver has timed out
 			time.Sleep(100 * time.Microsecond)
 		}
 	}()
@@ -64,25 +64,25 @@ func arrive(t *testing.T, from, to *Node, count int) (arrived int, took time.Dur
 	return arrived, took
 }
 
-func TestPart(t *testing.T) {
+func TestPartition(t *testing.T) {
 	l := makeLab(t, false)
-	if n, _ := arrive(t, l.Nodes[0], l.Nodes[3], 10); n == 0 {
-		t.Error("nothing arrives before the network is parted")
+	if n, _ := sendPackets(t, l.Nodes[0], l.Nodes[3], 10); n == 0 {
+		t.Error("nothing arrives before the network is partitioned")
 	}
-	if err := l.Part(); err != nil {
+	if err := l.Partition(); err != nil {
 		t.Fatal(err)
 	}
-	if n, _ := arrive(t, l.Nodes[0], l.Nodes[3], 10); n > 0 {
-		t.Error("packets arrive from the other side of a network that is parted")
+	if n, _ := sendPackets(t, l.Nodes[0], l.Nodes[3], 10); n > 0 {
+		t.Error("packets arrive from the other side of a network that is partitioned")
 	}
-	if n, _ := arrive(t, l.Nodes[0], l.Nodes[1], 10); n == 0 {
+	if n, _ := sendPackets(t, l.Nodes[0], l.Nodes[1], 10); n == 0 {
 		t.Error("nothing arrives from the same side")
 	}
-	if err := l.Mend(); err != nil {
+	if err := l.Heal(); err != nil {
 		t.Fatal(err)
 	}
-	if n, _ := arrive(t, l.Nodes[0], l.Nodes[3], 10); n == 0 {
-		t.Error("nothing arrives after the network is mended")
+	if n, _ := sendPackets(t, l.Nodes[0], l.Nodes[3], 10); n == 0 {
+		t.Error("nothing arrives after the network is repaired")
 	}
 }
 
@@ -90,32 +90,33 @@ func TestFaults(t *testing.T) {
 	const packets = 1000
 	l := makeLab(t, true)
 	a, b := l.Nodes[0], l.Nodes[1]
-	if n, _ := arrive(t, a, b, packets); n < packets*9/10 {
+	if n, _ := sendPackets(t, a, b, packets); n < packets*9/10 {
 		t.Errorf("only %d of %d packets pass a cable without a fault", n, packets)
 	}
 	b.Break(Fault{Loss: 0.3})
-	if n, _ := arrive(t, a, b, packets); n < packets*5/10 || n > packets*8/10 {
+	if n, _ := sendPackets(t, a, b, packets); n < packets*5/10 || n > packets*8/10 {
 		t.Errorf("%d of %d packets pass a cable that loses 30 %%", n, packets)
 	}
 	b.Break(Fault{Loss: 1, OnlyUDP: true})
-	if n, _ := arrive(t, a, b, 10); n > 0 {
+	if n, _ := sendPackets(t, a, b, 10); n > 0 {
 		t.Errorf("%d packets pass a cable that loses all of UDP", n)
 	}
-	// TCP is spared: nobody listens, and that is an answer.
-	if _, err := a.space.Dial("tcp", b.IP+":9000"); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+	// TCP is not affected: the refusal from the closed port gets through.
+	if _, err := a.namespace.Dial("tcp", b.IP+":9000"); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("TCP got %v instead of a refusal", err)
 	}
 	b.Break(Fault{Delay: 300 * time.Millisecond})
-	if n, took := arrive(t, a, b, 1); n != 1 || took < 300*time.Millisecond {
+	if n, took := sendPackets(t, a, b, 1); n != 1 || took < 300*time.Millisecond {
 		t.Errorf("%d packets took %v on a cable that takes 0.3 s", n, took)
 	}
 	b.Break(Fault{Rate: 1e6})
-	if n, took := arrive(t, a, b, 300); n != 300 || took < 250*time.Millisecond {
+	if n, took := sendPackets(t, a, b, 300); n != 300 || took < 250*time.Millisecond {
 		t.Errorf("%d of 300 packets of 1 kB took %v on a cable for 1 MB/s", n, took)
 	}
 }
 
-// TestThreads makes many namespaces, of which some threads must not be those that a process starts with.
+// TestThreads creates many namespaces and checks that each affects only its own thread, which must not be the
+// main thread.
 func TestThreads(t *testing.T) {
 	makeLab(t, false)
 	own, err := os.Readlink("/proc/self/ns/net")

@@ -15,15 +15,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Namespace is a network namespace without a name. It belongs to a thread of this process, and what
-// has to happen in it happens on that thread. So it ends with the process, however that ends.
+// Namespace is an unnamed network namespace. One thread of this process holds it and runs all operations in
+// it. The namespace therefore disappears with the process, even after a crash.
 type Namespace struct {
 	thread int
 	calls  chan func()
 	ended  chan struct{}
 }
 
-// NewNamespace makes a namespace that has nothing but a loopback interface, which is up.
+// NewNamespace creates a namespace with only a loopback interface, which is up.
 func NewNamespace() (*Namespace, error) {
 	n := &Namespace{calls: make(chan func()), ended: make(chan struct{})}
 	made := make(chan error)
@@ -31,7 +31,7 @@ func NewNamespace() (*Namespace, error) {
 	if err := <-made; err != nil {
 		return nil, err
 	}
-	// Addresses that interfaces give themselves would be advertised, and nobody looks at them here.
+	// Disable IPv6, so that servers do not advertise autoconfigured addresses.
 	n.Do(func() { _ = os.WriteFile("/proc/sys/net/ipv6/conf/default/disable_ipv6", []byte("1"), 0) })
 	if err := n.IP("link set lo up"); err != nil {
 		n.Close()
@@ -40,12 +40,13 @@ func NewNamespace() (*Namespace, error) {
 	return n, nil
 }
 
-// run is what the thread does as long as there is the namespace. Then it goes back to where it was: if it
-// ended, so would every process that had been started on it before, by whomever, and is to die with its parent.
+// run executes calls on the namespace's thread until Close, and then returns the thread to its original
+// namespace. The thread must not exit: that would kill every child with a parent-death signal that any
+// goroutine started on it earlier.
 func (n *Namespace) run(made chan<- error) {
 	runtime.LockOSThread()
 	if syscall.Gettid() == os.Getpid() {
-		// What is asked of the process as a whole is answered for its first thread: not on this one.
+		// Use another thread. The main thread represents the whole process, for example in /proc/self.
 		other := make(chan struct{})
 		go func() {
 			defer close(other)
@@ -71,14 +72,13 @@ func (n *Namespace) run(made chan<- error) {
 	for call := range n.calls {
 		call()
 	}
-	// A thread that cannot go back ends with its goroutine, locked as it is.
+	// If the thread cannot switch back, it stays locked and exits with the goroutine.
 	if unix.Setns(int(home.Fd()), unix.CLONE_NEWNET) == nil {
 		runtime.UnlockOSThread()
 	}
 }
 
-// Do calls a function on the thread of the namespace: sockets that it opens and processes that it
-// starts are there.
+// Do runs call on the namespace's thread. Sockets and processes that call creates belong to the namespace.
 func (n *Namespace) Do(call func()) {
 	done := make(chan struct{})
 	n.calls <- func() {
@@ -94,18 +94,18 @@ func (n *Namespace) Close() {
 	<-n.ended
 }
 
-// Dial connects from inside the namespace. It has the form that nats.go wants of a dialer.
+// Dial connects from inside the namespace. It implements nats.CustomDialer.
 func (n *Namespace) Dial(network, address string) (conn net.Conn, err error) {
 	n.Do(func() { conn, err = net.DialTimeout(network, address, 5*time.Second) })
 	return conn, err
 }
 
-// DialContext is Dial as package http wants it.
+// DialContext is Dial with the signature that http.Transport needs.
 func (n *Namespace) DialContext(_ context.Context, network, address string) (net.Conn, error) {
 	return n.Dial(network, address)
 }
 
-// IP has the program ip do what each line says.
+// IP runs each line as an ip(8) command in the namespace.
 func (n *Namespace) IP(lines ...string) (err error) {
 	command := exec.Command("ip", "-batch", "-")
 	command.Stdin = strings.NewReader(strings.Join(lines, "\n") + "\n")

@@ -23,24 +23,24 @@ const (
 	monitorPort = "8222"
 )
 
-// Node is a place on the network where a server runs.
+// Node is a host on the network that runs one server.
 type Node struct {
 	Name string
-	// IP is the address that others see.
+	// IP is the node's address on the lab network.
 	IP string
 
-	kind   broker.Kind
-	flags  []string
-	right  bool // on the right bridge
-	space  *Namespace
-	cable  *cable
-	server *broker.Server
+	kind      broker.Kind
+	flags     []string
+	right     bool // on the right bridge
+	namespace *Namespace
+	cable     *cable
+	server    *broker.Server
 
 	mutex   sync.Mutex
-	earlier strings.Builder // logs of servers that have ended
+	oldLogs strings.Builder // logs of servers that have ended
 }
 
-// Addr is where clients are told to find the node.
+// Addr returns the address that the node advertises to clients.
 func (n *Node) Addr() string { return n.IP + ":" + clientPort }
 
 // Launch starts the server and does not wait for it.
@@ -49,7 +49,7 @@ func (n *Node) Launch() (err error) {
 		return err
 	}
 	var server *broker.Server
-	n.space.Do(func() { server, err = broker.Launch(n.kind, "", n.flags...) })
+	n.namespace.Do(func() { server, err = broker.Launch(n.kind, "", n.flags...) })
 	if err != nil {
 		return err
 	}
@@ -71,30 +71,30 @@ func (n *Node) Start() error {
 func (n *Node) WaitReady() error { return n.server.WaitReady() }
 
 // Kill ends the server as a crash would.
-func (n *Node) Kill() error { return n.leave().Kill() }
+func (n *Node) Kill() error { return n.detach().Kill() }
 
-// Freeze stops the process and leaves its sockets as they are, as a machine does that hangs.
+// Freeze suspends the process and leaves its sockets open, like a machine that hangs.
 func (n *Node) Freeze() error { return n.server.Signal(syscall.SIGSTOP) }
 
-// Thaw has a frozen process go on.
+// Thaw resumes a frozen process.
 func (n *Node) Thaw() error { return n.server.Signal(syscall.SIGCONT) }
 
-// Terminate asks the server to stop, in good order, and does not wait for it.
+// Terminate starts a graceful shutdown and does not wait for it.
 func (n *Node) Terminate() error { return n.server.Signal(syscall.SIGTERM) }
 
-// AwaitEnd waits until the server has ended.
-func (n *Node) AwaitEnd() error { return n.leave().WaitStopped(20 * time.Second) }
+// AwaitExit waits until the server has exited.
+func (n *Node) AwaitExit() error { return n.detach().WaitStopped(20 * time.Second) }
 
-// Break puts a fault on the cable of the node; the zero value takes it away.
+// Break applies a fault to the node's cable. The zero Fault repairs the cable.
 func (n *Node) Break(f Fault) { n.cable.set(f) }
 
-// leave forgets the server but for its log.
-func (n *Node) leave() *broker.Server {
+// detach removes the server from the node, keeps its log and returns the server.
+func (n *Node) detach() *broker.Server {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	server := n.server
 	n.server = nil
-	fmt.Fprintf(&n.earlier, "%s\n(ended)\n", server.Log())
+	fmt.Fprintf(&n.oldLogs, "%s\n(ended)\n", server.Log())
 	return server
 }
 
@@ -105,25 +105,25 @@ func (n *Node) close() {
 	if n.cable != nil {
 		n.cable.close()
 	}
-	n.space.Close()
+	n.namespace.Close()
 }
 
-// Log is what the node has printed, earlier runs included.
+// Log returns the output of the node, including earlier runs.
 func (n *Node) Log() string {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if n.server == nil {
-		return n.earlier.String()
+		return n.oldLogs.String()
 	}
-	return n.earlier.String() + n.server.Log()
+	return n.oldLogs.String() + n.server.Log()
 }
 
 // Connect connects a client that stays with this node.
 func (n *Node) Connect(options ...nats.Option) (*nats.Conn, error) {
 	all := []nats.Option{
-		nats.SetCustomDialer(n.space), nats.NoReconnect(), nats.IgnoreDiscoveredServers(),
+		nats.SetCustomDialer(n.namespace), nats.NoReconnect(), nats.IgnoreDiscoveredServers(),
 		nats.Timeout(10 * time.Second), nats.PingInterval(time.Hour),
-		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // what it costs is counted
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // errors show up as lost messages
 	}
 	nc, err := nats.Connect("nats://127.0.0.1:"+clientPort, append(all, options...)...)
 	if err != nil {
@@ -132,7 +132,7 @@ func (n *Node) Connect(options ...nats.Option) (*nats.Conn, error) {
 	return nc, nil
 }
 
-// Peers asks /routez for the names of the peers whose interest the node knows, as far as it tells.
+// Peers returns the names of the peers in /routez, except peers marked as not yet synchronized.
 func (n *Node) Peers() (map[string]bool, error) {
 	var answer struct {
 		Routes []struct {
@@ -154,7 +154,7 @@ func (n *Node) Peers() (map[string]bool, error) {
 
 func (n *Node) get(path string, answer any) error {
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
-		DialContext: n.space.DialContext, DisableKeepAlives: true,
+		DialContext: n.namespace.DialContext, DisableKeepAlives: true,
 	}}
 	response, err := client.Get("http://127.0.0.1:" + monitorPort + path)
 	if err != nil {
@@ -167,13 +167,13 @@ func (n *Node) get(path string, answer any) error {
 	return json.NewDecoder(response.Body).Decode(answer)
 }
 
-// CPU is the time that the process has computed.
+// CPU returns the CPU time that the process has used.
 func (n *Node) CPU() (time.Duration, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.server.PID()))
 	if err != nil {
 		return 0, err
 	}
-	const user, system, ticks = 11, 12, 100 // counted from behind the name; a tick is 10 ms everywhere
+	const user, system, ticks = 11, 12, 100 // field indexes after the process name; a tick is always 10 ms
 	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
 	var total int
 	for _, i := range []int{user, system} {
@@ -191,9 +191,9 @@ func (n *Node) RSS() (int, error) { return n.server.RSS() }
 
 // Sent is how many bytes the node has sent to the network, headers included.
 func (n *Node) Sent() (bytes int, err error) {
-	n.space.Do(func() {
+	n.namespace.Do(func() {
 		var content []byte
-		// The files of /proc/thread-self are those of the namespace; /sys would be of another one.
+		// /proc/thread-self shows this thread's namespace. /sys would show a different one.
 		if content, err = os.ReadFile("/proc/thread-self/net/dev"); err != nil {
 			return
 		}

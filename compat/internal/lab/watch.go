@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// Watcher is a client that notes which addresses it is told, and when.
+// Watcher is a client that records the URLs that the server advertises.
 type Watcher struct {
 	socket net.Conn
 
 	mutex sync.Mutex
-	list  []Told
+	list  []Update
 }
 
-// Told are the connect_urls of one INFO.
-type Told struct {
+// Update holds the connect_urls of one INFO and its arrival time.
+type Update struct {
 	At   time.Time
 	URLs map[string]bool
 }
 
-// Watch connects a watcher to the node. Close it at the end.
+// Watch connects a watcher to the node. The caller must close it.
 func (n *Node) Watch() (*Watcher, error) {
-	socket, err := n.space.Dial("tcp", "127.0.0.1:"+clientPort)
+	socket, err := n.namespace.Dial("tcp", "127.0.0.1:"+clientPort)
 	if err != nil {
 		return nil, err
 	}
@@ -56,21 +56,21 @@ func (w *Watcher) read() {
 		if json.Unmarshal([]byte(line[5:]), &info) != nil {
 			continue
 		}
-		told := Told{At: time.Now(), URLs: map[string]bool{}}
+		update := Update{At: time.Now(), URLs: map[string]bool{}}
 		for _, url := range info.ConnectURLs {
-			told.URLs[url] = true
+			update.URLs[url] = true
 		}
 		w.mutex.Lock()
-		w.list = append(w.list, told)
+		w.list = append(w.list, update)
 		w.mutex.Unlock()
 	}
 }
 
-// Told returns all that the watcher was told.
-func (w *Watcher) Told() []Told {
+// Updates returns all updates received so far.
+func (w *Watcher) Updates() []Update {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	return append([]Told(nil), w.list...)
+	return append([]Update(nil), w.list...)
 }
 
 // Close ends the connection.

@@ -10,16 +10,13 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// fences counts the subjects that were used to wait for interest.
+// fences numbers the subjects that AwaitInterest uses, so that each is unique.
 var fences atomic.Uint64
 
-// AwaitInterest waits until each running node knows what the clients of all others have subscribed
-// to, and no longer counts on what they have unsubscribed from, provided that their own servers
-// have confirmed it.
+// AwaitInterest waits until every confirmed subscribe and unsubscribe has reached all running nodes.
 //
-// It does so with a responder on each node that all others ask. A node tells others of interest
-// in the order in which it came, and before anything that a client publishes later, such as the
-// answers.
+// Every node sends a request to a responder on every other node. This is enough because a node
+// sends interest changes in order, and before any later message such as the response.
 func (m *Mesh) AwaitInterest(timeout time.Duration) error {
 	deadline := time.Now().Add(timeout)
 	nodes := m.Running()
@@ -46,7 +43,7 @@ func (m *Mesh) AwaitInterest(timeout time.Duration) error {
 	for i, n := range nodes {
 		asking.Go(func() {
 			for j, other := range nodes {
-				err := Poll(time.Until(deadline), func() error { return ask(clients[i], subjects[j]) })
+				err := Poll(time.Until(deadline), func() error { return sendRequest(clients[i], subjects[j]) })
 				if err != nil {
 					errs[i] = fmt.Errorf("%s asks %s: %w", n, other, err)
 					return
@@ -58,15 +55,15 @@ func (m *Mesh) AwaitInterest(timeout time.Duration) error {
 	return errors.Join(errs...)
 }
 
-// askTimeout is for a request that a server took although nobody is there to answer.
-const askTimeout = 2 * time.Second
+// requestTimeout limits the wait when a server accepts a request that no responder receives.
+const requestTimeout = 2 * time.Second
 
-func ask(nc *nats.Conn, subject string) error {
-	_, err := nc.Request(subject, nil, askTimeout)
+func sendRequest(nc *nats.Conn, subject string) error {
+	_, err := nc.Request(subject, nil, requestTimeout)
 	return err
 }
 
-// Connect connects a client that stays with this node: it learns of no others.
+// Connect connects a client that ignores discovered servers and so stays with this node.
 func (n *Node) Connect(options ...nats.Option) (*nats.Conn, error) {
 	all := append([]nats.Option{nats.Timeout(10 * time.Second), nats.IgnoreDiscoveredServers()}, options...)
 	nc, err := nats.Connect(n.URL(), all...)

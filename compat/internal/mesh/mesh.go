@@ -1,4 +1,3 @@
-// Package mesh runs several servers, of one kind or mixed, as one cluster of real processes.
 package mesh
 
 import (
@@ -13,11 +12,11 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// Topology tells which nodes are in the --routes of node number i.
+// Topology returns the indexes of the nodes in the --routes of node i.
 type Topology func(i, nodes int) []int
 
-// Everybody has each node list all of them, itself included.
-func Everybody(_, nodes int) []int {
+// Full gives each node routes to all nodes, including itself.
+func Full(_, nodes int) []int {
 	all := make([]int, nodes)
 	for i := range all {
 		all[i] = i
@@ -25,7 +24,7 @@ func Everybody(_, nodes int) []int {
 	return all
 }
 
-// Seed has all nodes know the first one only.
+// Seed gives each node a route to the first node only.
 func Seed(i, _ int) []int {
 	if i == 0 {
 		return nil
@@ -33,7 +32,7 @@ func Seed(i, _ int) []int {
 	return []int{0}
 }
 
-// Chain has each node know the one before it only.
+// Chain gives each node a route to the previous node only.
 func Chain(i, _ int) []int {
 	if i == 0 {
 		return nil
@@ -41,33 +40,32 @@ func Chain(i, _ int) []int {
 	return []int{i - 1}
 }
 
-// Alone has no node know any other one.
+// Alone configures no routes.
 func Alone(int, int) []int { return nil }
 
-// Options say what mesh to make.
+// Options configures a mesh.
 type Options struct {
 	// Kinds has a letter for each node: n is nats-server, s is shoal.
 	Kinds string
 	// Shoal is the program that s stands for.
 	Shoal broker.Kind
-	// Topology is who knows whom, Everybody by default.
+	// Topology selects the configured routes. The default is Full.
 	Topology Topology
-	// Name is the cluster's name, by default one that no other mesh has.
+	// Name is the cluster name. The default is a random name.
 	Name string
-	// Unnamed leaves it to the servers to agree on a name.
+	// Unnamed lets the servers negotiate the cluster name.
 	Unnamed bool
-	// User and Password are what a route must give, if anything.
+	// User and Password are the optional route credentials.
 	User, Password string
-	// Flags are more flags for all nodes.
+	// Flags are extra flags for all nodes.
 	Flags []string
-	// ShoalFlags are more flags for those that nats-server does not have.
+	// ShoalFlags are extra flags for shoal nodes only.
 	ShoalFlags []string
-	// SharedConfig is what all nodes are to find in a config file, Config what nats-server is to find
-	// there besides.
+	// SharedConfig is config file text for all nodes. Config is additional text for nats-server only.
 	SharedConfig, Config string
 }
 
-// Mesh is a number of nodes that are to be one cluster.
+// Mesh is a set of nodes that form one cluster.
 type Mesh struct {
 	Nodes []*Node
 
@@ -77,7 +75,7 @@ type Mesh struct {
 // New chooses addresses for the nodes, and starts nothing yet.
 func New(options Options) (*Mesh, error) {
 	if options.Topology == nil {
-		options.Topology = Everybody
+		options.Topology = Full
 	}
 	if options.Name == "" && !options.Unnamed {
 		// Servers of other tests that happen to find this mesh must not join it.
@@ -113,11 +111,11 @@ func (m *Mesh) Kind(letter rune) (broker.Kind, error) {
 	case 's':
 		return m.options.Shoal, nil
 	}
-	return broker.Kind{}, fmt.Errorf("%q is no kind of node", letter)
+	return broker.Kind{}, fmt.Errorf("%q is not a node kind: use n or s", letter)
 }
 
-// Start starts all nodes that do not run, all at the same time, and returns when they accept
-// clients. Routes may not be there yet, see [Mesh.Await].
+// Start starts all stopped nodes concurrently and returns when they accept clients. Use [Mesh.Await] to wait
+// for the routes.
 func (m *Mesh) Start() error {
 	errs := make([]error, len(m.Nodes))
 	var starting sync.WaitGroup
@@ -135,13 +133,12 @@ func (m *Mesh) Running() []*Node {
 	return slices.DeleteFunc(slices.Clone(m.Nodes), func(n *Node) bool { return !n.Running() })
 }
 
-// Except returns the nodes that run and are none of those given.
+// Except returns all running nodes except the given ones.
 func (m *Mesh) Except(others ...*Node) []*Node {
 	return slices.DeleteFunc(m.Running(), func(n *Node) bool { return slices.Contains(others, n) })
 }
 
-// Await waits until the running nodes are a full mesh and each knows what the clients of all others
-// had subscribed to before.
+// Await waits until the running nodes form a full mesh and have exchanged all existing interest.
 func (m *Mesh) Await(timeout time.Duration) error {
 	deadline := time.Now().Add(timeout)
 	if err := m.AwaitRoutes(time.Until(deadline)); err != nil {
@@ -150,12 +147,12 @@ func (m *Mesh) Await(timeout time.Duration) error {
 	return m.AwaitInterest(time.Until(deadline))
 }
 
-// AwaitRoutes waits until each running node has a route to every other one, and to nobody else.
+// AwaitRoutes waits until each running node has routes to exactly the other running nodes.
 func (m *Mesh) AwaitRoutes(timeout time.Duration) error {
 	return Poll(timeout, m.routesComplete)
 }
 
-// Poll calls a function until it succeeds.
+// Poll calls check until it succeeds or the timeout expires.
 func Poll(timeout time.Duration, check func() error) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -209,7 +206,7 @@ func (m *Mesh) names(ids []string) string {
 	return fmt.Sprintf("%q", names)
 }
 
-// Addresses are where the clients of the nodes connect, sorted.
+// Addresses returns the sorted client addresses of the nodes.
 func Addresses(nodes []*Node) []string {
 	var addresses []string
 	for _, n := range nodes {
@@ -219,7 +216,7 @@ func Addresses(nodes []*Node) []string {
 	return addresses
 }
 
-// Stop stops all nodes that run. A node that had ended without being told to is an error.
+// Stop stops all running nodes. It returns an error if a node had exited unexpectedly.
 func (m *Mesh) Stop() error {
 	errs := make([]error, len(m.Nodes))
 	var stopping sync.WaitGroup
@@ -234,7 +231,7 @@ func (m *Mesh) Stop() error {
 	return errors.Join(errs...)
 }
 
-// Log is what all nodes have printed, earlier runs included.
+// Log returns the output of all nodes, including earlier runs.
 func (m *Mesh) Log() string {
 	var out strings.Builder
 	for _, n := range m.Nodes {

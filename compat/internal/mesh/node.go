@@ -15,20 +15,20 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// stopTimeout bounds the end of a node, which takes a few hundredths of a second.
+// stopTimeout limits the wait for a node to exit, which normally takes tens of milliseconds.
 const stopTimeout = 20 * time.Second
 
-// Node is a place in a mesh: its addresses stay the same, whatever server is started there.
+// Node is a member of a mesh. It keeps its addresses across restarts, even if its Kind changes.
 type Node struct {
 	// Kind is the program that the next Start runs.
 	Kind broker.Kind
 	// Name is the server's name.
 	Name string
-	// Cluster is the name that the server is told its cluster has, if any.
+	// Cluster is the configured cluster name, if any.
 	Cluster string
 	// Routes are the URLs in its --routes.
 	Routes []string
-	// Flags are more flags for this node.
+	// Flags are extra flags for this node.
 	Flags []string
 
 	mesh              *Mesh
@@ -38,13 +38,13 @@ type Node struct {
 	id     string
 
 	mutex   sync.Mutex
-	earlier strings.Builder // logs of earlier runs
+	oldLogs strings.Builder // logs of earlier runs
 }
 
-// String tells which node it is and what runs there.
+// String returns the node's name and program.
 func (n *Node) String() string { return n.Name + " (" + n.Kind.Name + ")" }
 
-// Start starts a server that does not run, and returns when it accepts clients.
+// Start starts the server and returns when it accepts clients.
 func (n *Node) Start() error {
 	if err := n.Launch(); err != nil {
 		return err
@@ -98,10 +98,10 @@ func (n *Node) WaitReady() error {
 	return nil
 }
 
-// Running reports whether a server was started and not told to end.
+// Running reports whether the server has been started and not stopped.
 func (n *Node) Running() bool { return n.server != nil }
 
-// PID is the process that runs.
+// PID returns the process ID of the running server.
 func (n *Node) PID() int { return n.server.PID() }
 
 // ID is the server_id of the server that was started last.
@@ -116,7 +116,7 @@ func (n *Node) URL() string { return "nats://" + n.Addr() }
 // ClusterAddr is the host:port for routes.
 func (n *Node) ClusterAddr() string { return "127.0.0.1:" + n.clusterPort }
 
-// RouteURL is what other nodes have in their --routes to find this one.
+// RouteURL returns the URL of this node for the --routes of other nodes.
 func (n *Node) RouteURL() string { return n.clusterURL(n.mesh.options.User, n.mesh.options.Password) }
 
 func (n *Node) clusterURL(user, password string) string {
@@ -128,68 +128,68 @@ func (n *Node) clusterURL(user, password string) string {
 
 // Kill ends the server as a crash would.
 func (n *Node) Kill() error {
-	server := n.leave()
+	server := n.detach()
 	return server.Kill()
 }
 
-// Term has the server stop by SIGTERM.
-func (n *Node) Term() error { return n.end(syscall.SIGTERM, stopTimeout) }
+// Term stops the server with SIGTERM.
+func (n *Node) Term() error { return n.stop(syscall.SIGTERM, stopTimeout) }
 
-// Interrupt has the server stop by SIGINT, as Ctrl+C does.
-func (n *Node) Interrupt() error { return n.end(os.Interrupt, stopTimeout) }
+// Interrupt stops the server with SIGINT, as Ctrl+C does.
+func (n *Node) Interrupt() error { return n.stop(os.Interrupt, stopTimeout) }
 
 // Signal sends the server a signal.
 func (n *Node) Signal(signal os.Signal) error { return n.server.Signal(signal) }
 
-// Reconfigure has the server read another config file in the place of the one of [Options].
+// Reconfigure replaces the config file from [Options] and reloads it.
 func (n *Node) Reconfigure(config string) error {
-	// A nats-server forgets the flag.
+	// Repeat the name in the file, because nats-server drops the -n flag on reload.
 	return n.server.Reconfigure(fmt.Sprintf("server_name: %q\n%s", n.Name, config))
 }
 
-// End waits until the server has ended after a signal.
-func (n *Node) End(timeout time.Duration) error {
+// AwaitExit waits until the server has exited after a signal.
+func (n *Node) AwaitExit(timeout time.Duration) error {
 	server := n.server
 	err := server.WaitStopped(timeout)
-	n.leave()
+	n.detach()
 	return err
 }
 
-func (n *Node) end(signal os.Signal, timeout time.Duration) error {
+func (n *Node) stop(signal os.Signal, timeout time.Duration) error {
 	server := n.server
 	if !server.Alive() {
-		n.leave()
-		return fmt.Errorf("%s ended by itself (%v), its log:\n%s", n, server.ExitErr(), server.Log())
+		n.detach()
+		return fmt.Errorf("%s exited unexpectedly (%v), its log:\n%s", n, server.ExitErr(), server.Log())
 	}
 	if err := server.Signal(signal); err != nil {
 		return err
 	}
 	err := server.WaitStopped(timeout)
-	n.leave()
+	n.detach()
 	return err
 }
 
-// leave forgets the server but for its log.
-func (n *Node) leave() *broker.Server {
+// detach removes the server from the node, keeps its log and returns the server.
+func (n *Node) detach() *broker.Server {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	server := n.server
 	n.server = nil
-	fmt.Fprintf(&n.earlier, "%s\n(ended)\n", server.Log())
+	fmt.Fprintf(&n.oldLogs, "%s\n(ended)\n", server.Log())
 	return server
 }
 
-// Log is what the node has printed, earlier runs included.
+// Log returns the output of the node, including earlier runs.
 func (n *Node) Log() string {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	if n.server == nil {
-		return n.earlier.String()
+		return n.oldLogs.String()
 	}
-	return n.earlier.String() + n.server.Log()
+	return n.oldLogs.String() + n.server.Log()
 }
 
-// RunLog is what the server that runs has printed.
+// RunLog returns the output of the current run only.
 func (n *Node) RunLog() string { return n.server.Log() }
 
 // Varz is the part of /varz that the tests look at.
@@ -209,7 +209,7 @@ type Varz struct {
 // MonitorURL is the address of the node's monitoring pages.
 func (n *Node) MonitorURL() string { return n.server.Monitor }
 
-// Varz asks for /varz.
+// Varz fetches /varz.
 func (n *Node) Varz() (v Varz, err error) { return v, n.get("/varz", &v) }
 
 // Route is a connection in /routez.
@@ -230,7 +230,7 @@ type Peers map[string][]Route
 // IDs are the peers' server_ids, sorted.
 func (p Peers) IDs() []string { return slices.Sorted(maps.Keys(p)) }
 
-// Peers asks /routez for the routes.
+// Peers fetches the routes from /routez.
 func (n *Node) Peers() (Peers, error) {
 	var answer struct {
 		NumRoutes int     `json:"num_routes"`
@@ -249,7 +249,7 @@ func (n *Node) Peers() (Peers, error) {
 	return peers, nil
 }
 
-// monitorClient keeps no connections, as servers come and go.
+// monitorClient disables keep-alives, because servers restart during tests.
 var monitorClient = &http.Client{
 	Timeout:   10 * time.Second,
 	Transport: &http.Transport{DisableKeepAlives: true},

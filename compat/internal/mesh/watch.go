@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Watcher is a client that only looks at the INFO it gets.
+// Watcher is a client that only records INFO messages.
 type Watcher struct {
 	socket net.Conn
 
@@ -28,7 +28,7 @@ type Info struct {
 	LameDuck    bool     `json:"ldm"`
 }
 
-// Watch connects a watcher to the node. Close it at the end.
+// Watch connects a watcher to the node. The caller must close it.
 func (n *Node) Watch() (*Watcher, error) {
 	socket, err := net.DialTimeout("tcp", n.Addr(), 10*time.Second)
 	if err != nil {
@@ -67,7 +67,7 @@ func (w *Watcher) read() {
 	w.mutex.Unlock()
 }
 
-// Last returns the INFO that came last, and how many have come.
+// Last returns the latest INFO and the number received.
 func (w *Watcher) Last() (info Info, count int) {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()

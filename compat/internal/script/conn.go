@@ -14,31 +14,31 @@ import (
 type conn struct {
 	name   string
 	target Target
-	// route tells that it goes to the cluster port.
+	// route is true for a connection to the cluster port.
 	route  bool
 	socket net.Conn
-	// writing keeps answers to PINGs out of what a step sends.
-	writing sync.Mutex
-	// changed is signalled, if need be, after ops has grown.
+	// writeMutex keeps automatic PONGs from interleaving with the writes of a step.
+	writeMutex sync.Mutex
+	// changed is signalled without blocking after ops has grown.
 	changed chan<- struct{}
-	// keepPings makes ops hold the PINGs that a server sends by its own clock.
+	// keepPings records the server's periodic PINGs in ops.
 	keepPings bool
 	replies   *replies
-	// divert may take ops that are to be kept elsewhere.
+	// divert, if set, sees each op first. It returns true to keep the op out of ops.
 	divert func(op string) bool
 
 	mutex sync.Mutex
 	ops   []string
-	// serverID is the ID in the first INFO of a route, nonce what a client may have to sign.
+	// serverID comes from the first INFO of a route. nonce is the challenge that a client signs.
 	serverID, nonce string
-	// toHide is the number of PONGs to come that are not recorded, and hidden of those that were.
+	// toHide is the number of future PONGs to leave unrecorded. hidden counts those already left out.
 	toHide, hidden int
 
-	// seen is the number of ops that steps have dealt with.
+	// seen is the number of ops that steps have consumed.
 	seen int
 	// lastSent is the number of the last step that sent something.
 	lastSent int
-	// closed tells that the client closed the connection.
+	// closed is true if the client closed the connection.
 	closed bool
 }
 
@@ -47,9 +47,9 @@ func dial(name string, target Target, route, keepPings bool, r *replies, changed
 	if route {
 		addr = target.Cluster
 	}
-	connect := overTCP
+	connect := dialTCP
 	if target.WebSocket && !route {
-		connect = overWebSocket
+		connect = dialWebSocket
 	}
 	socket, err := connect(addr)
 	if err != nil {
@@ -59,14 +59,14 @@ func dial(name string, target Target, route, keepPings bool, r *replies, changed
 	return c, nil
 }
 
-// dialTime bounds how long a connection may take to come about.
-const dialTime = 10 * time.Second
+// dialTimeout limits the time to connect.
+const dialTimeout = 10 * time.Second
 
-func overTCP(addr string) (net.Conn, error) { return net.DialTimeout("tcp", addr, dialTime) }
+func dialTCP(addr string) (net.Conn, error) { return net.DialTimeout("tcp", addr, dialTimeout) }
 
-// overWebSocket returns a WebSocket connection as a stream.
-func overWebSocket(addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), dialTime)
+// dialWebSocket opens a WebSocket connection and returns it as a byte stream.
+func dialWebSocket(addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 	defer cancel()
 	ws, _, err := websocket.Dial(ctx, "ws://"+addr, nil)
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *conn) record() {
 			if len(pending) > 0 {
 				c.add("incomplete " + string(pending))
 			}
-			c.add(ended)
+			c.add(eofOp)
 			return
 		}
 	}
@@ -120,7 +120,7 @@ func (c *conn) add(op string) {
 	case strings.HasPrefix(op, "INFO "):
 		c.noteNonce(op)
 		if len(c.all()) == 0 {
-			op = strings.TrimSuffix(op, "\n") // that of shoal ends in a line feed alone if the client is refused
+			op = strings.TrimSuffix(op, "\n") // shoal ends the INFO for a refused client with a bare line feed
 		}
 		op = normaliseInfo(op, c.target)
 	}
@@ -148,20 +148,20 @@ func (c *conn) all() []string {
 	return c.ops[:len(c.ops):len(c.ops)]
 }
 
-// fresh returns what was received since the last step that dealt with it.
-func (c *conn) fresh() []string { return c.all()[c.seen:] }
+// unread returns the ops that no step has consumed yet.
+func (c *conn) unread() []string { return c.all()[c.seen:] }
 
-// alive tells whether both sides hold the connection open, as far as is known.
+// alive reports whether neither side is known to have closed the connection.
 func (c *conn) alive() bool {
 	all := c.all()
-	return !c.closed && (len(all) == 0 || all[len(all)-1] != ended)
+	return !c.closed && (len(all) == 0 || all[len(all)-1] != eofOp)
 }
 
-// send writes data cut as told. Errors are ignored: a server that has had enough closes the
-// connection, and that is recorded.
+// send writes data in the pieces that cut selects. It ignores write errors, because the reader records when
+// the server closes the connection.
 func (c *conn) send(data []byte, cut Cut) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writeMutex.Lock()
+	defer c.writeMutex.Unlock()
 	for i, part := range cut.cut(data) {
 		if i > 0 && cut.pause > 0 {
 			time.Sleep(cut.pause)

@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// Cut is a way to divide what a connection sends into writes.
+// Cut is a strategy for splitting the data of a step into writes.
 type Cut struct {
-	// Name says how, including the seed of random cuts.
+	// Name describes the strategy, including its random seed.
 	Name string
 	// pause is the time between two writes, so that the server reads them separately.
 	pause time.Duration
 	cut   func(data []byte) [][]byte
 }
 
-// Whole makes one write of every step.
+// Whole sends each step in one write.
 var Whole = Cut{Name: "whole", cut: func(data []byte) [][]byte { return [][]byte{data} }}
 
-// bytewiseLimit is the size from which on Bytewise makes chunks, as it would take too long.
-const bytewiseLimit = 4 << 10
+// maxBytewise is the largest step that Bytewise sends byte by byte. Larger steps would take too long.
+const maxBytewise = 4 << 10
 
-// Bytewise makes a write of every byte. Large steps are cut at random places.
+// Bytewise sends each byte in a separate write. It splits large steps at random offsets.
 func Bytewise(seed uint64) Cut {
 	random := rand.New(rand.NewPCG(seed, 1))
 	return Cut{
@@ -29,7 +29,7 @@ func Bytewise(seed uint64) Cut {
 		pause: 20 * time.Microsecond,
 		cut: func(data []byte) [][]byte {
 			longest := 1
-			if len(data) > bytewiseLimit {
+			if len(data) > maxBytewise {
 				longest = len(data) / 200
 			}
 			return chunks(data, func() int { return 1 + random.IntN(longest) })

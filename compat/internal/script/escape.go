@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// unescape turns the text of a script line into the bytes it stands for. Known are \r, \n, \t,
-// \s (a blank), \\, \xNN and the repeat \{N:text\}, in whose text \# is the number of the
-// repetition, from 1 on; outside of one it is the counter.
+// unescape decodes the text of a script line. The escapes are \r, \n, \t, \s (a space), \\, \xNN and the
+// repeat \{N:text\}. Inside a repeat, \# is the number of the repetition, starting at 1. Outside, \# is
+// counter.
 func unescape(text string, counter int) ([]byte, error) {
 	data, rest, err := unescapeUntil(text, "", counter)
 	if err == nil && rest != "" {
@@ -90,15 +90,15 @@ func unescapeRepeat(text string) (data []byte, rest string, err error) {
 	return data, rest, nil
 }
 
-// runLength is the number of equal bytes from which on escape writes a repeat.
-const runLength = 24
+// minRunLength is the shortest run of equal bytes that escape writes as a repeat.
+const minRunLength = 24
 
 // escape writes data so that unescape restores it.
 func escape(data []byte) string {
 	var out strings.Builder
 	for len(data) > 0 {
 		run := len(data) - len(bytes.TrimLeft(data, string(rune(data[0]))))
-		if data[0] >= 0x80 || run < runLength {
+		if data[0] >= 0x80 || run < minRunLength {
 			run = 1
 		}
 		letter := escapeByte(data[0])

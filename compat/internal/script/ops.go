@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// ended is the op that stands for the end of a connection by the server, be it FIN or RST.
-const ended = "<EOF>"
+// eofOp is the op recorded when the server closes the connection, with FIN or RST.
+const eofOp = "<EOF>"
 
-// nextOp cuts the first complete op off what a server sent: a control line and, for messages, the
-// payload. The op is exactly what was received, less the final CRLF.
+// nextOp splits the first complete op from received: a control line and, for a message, its payload. The op
+// is the exact input without the final CRLF.
 func nextOp(received []byte) (op string, rest []byte, ok bool) {
 	end := bytes.IndexByte(received, '\n') + 1
 	if end == 0 {
@@ -33,7 +33,7 @@ func nextOp(received []byte) (op string, rest []byte, ok bool) {
 	return strings.TrimSuffix(string(received[:end]), "\r\n"), received[end:], true
 }
 
-// messageVerbs begin the ops that have a payload, the last two on routes only.
+// messageVerbs are the verbs that carry a payload. RMSG and LMSG occur only on routes.
 var messageVerbs = map[string]bool{"MSG": true, "HMSG": true, "RMSG": true, "LMSG": true}
 
 func isMessage(op string) bool {
@@ -54,12 +54,12 @@ func anySID(op string) string {
 }
 
 var (
-	serverIDForm = regexp.MustCompile(`^N[A-Z2-7]{55}$`)
-	versionForm  = regexp.MustCompile(`^2\.\d+\.\d+$`)
+	serverIDPattern = regexp.MustCompile(`^N[A-Z2-7]{55}$`)
+	versionPattern  = regexp.MustCompile(`^2\.\d+\.\d+$`)
 )
 
-// normaliseInfo reduces an INFO to the fields that client libraries rely on, in a fixed order, and
-// values that are different for each server to whether they are well formed.
+// normaliseInfo reduces an INFO to the fields that client libraries rely on, in a fixed order. A value that
+// differs between servers becomes true if it is well formed.
 func normaliseInfo(op string, target Target) string {
 	var info map[string]any
 	body, ok := strings.CutPrefix(op, "INFO ")
@@ -70,9 +70,9 @@ func normaliseInfo(op string, target Target) string {
 	number := func(key string) float64 { n, _ := info[key].(float64); return n }
 	fields := []string{"INFO"}
 	add := func(key string, value any) { fields = append(fields, fmt.Sprintf("%s=%v", key, value)) }
-	add("server_id", serverIDForm.MatchString(text("server_id")))
+	add("server_id", serverIDPattern.MatchString(text("server_id")))
 	add("server_name", text("server_name") != "")
-	add("version", versionForm.MatchString(text("version")))
+	add("version", versionPattern.MatchString(text("version")))
 	add("proto", info["proto"])
 	add("go", text("go") != "")
 	add("address", target.Client == fmt.Sprintf("%s:%v", text("host"), info["port"]))
@@ -86,7 +86,7 @@ func normaliseInfo(op string, target Target) string {
 		}
 	}
 	if target.Cluster != "" {
-		// In a cluster, addresses are what an INFO is mostly about.
+		// In a cluster, most INFOs announce addresses, so compare the addresses themselves.
 		if _, present := info["connect_urls"]; present {
 			add("connect_urls", addresses(info, target.Client))
 			delete(info, "connect_urls")
@@ -101,20 +101,20 @@ func normaliseInfo(op string, target Target) string {
 	return strings.Join(fields, " ")
 }
 
-// plainInfo are the fields of a normalised INFO that say nothing special.
-var plainInfo = []string{
+// defaultInfo lists the default field values of a normalised INFO.
+var defaultInfo = []string{
 	"server_id=true", "server_name=true", "version=true", "proto=1", "go=true", "address=true",
 	"headers=true", "max_payload=1048576", "client_id=true", "client_ip=127.0.0.1",
 	"remote_account=$G",
 }
 
-// shortInfo drops from a normalised INFO what is plain.
+// shortInfo removes the default values from a normalised INFO.
 func shortInfo(op string) string {
-	fields := slices.DeleteFunc(strings.Fields(op), func(f string) bool { return slices.Contains(plainInfo, f) })
+	fields := slices.DeleteFunc(strings.Fields(op), func(f string) bool { return slices.Contains(defaultInfo, f) })
 	return strings.Join(fields, " ")
 }
 
-// matches tells whether an op is the expected one. An expected INFO is in the short form.
+// matches reports whether op is the expected op. An expected INFO is in the short form.
 func matches(expected, op string) bool {
 	if strings.HasPrefix(op, "INFO ") {
 		return expected == shortInfo(op)

@@ -10,23 +10,23 @@ import (
 )
 
 const (
-	// opTimeout bounds the wait for something that a server sends at once.
+	// opTimeout limits the wait for an immediate response.
 	opTimeout = 10 * time.Second
-	// timedTimeout bounds it for what a server sends when some timer of a second or so fires.
+	// timedTimeout limits the wait for an op that a server timer of about a second triggers.
 	timedTimeout = 45 * time.Second
-	// surpriseTime is how long to collect more for the report after something unexpected.
-	surpriseTime = 300 * time.Millisecond
-	// quietTime is how long nothing must happen for a recording to take a step as done.
+	// mismatchDelay is how long to collect more ops for the report after a mismatch.
+	mismatchDelay = 300 * time.Millisecond
+	// quietTime is the silence after which a recording considers a step complete.
 	quietTime = 150 * time.Millisecond
 )
 
 // Target is a server to play a script against.
 type Target struct {
-	// Kind is the name of the kind of server, for expectations that are for one only.
+	// Kind names the server program. It selects expectations that apply to one program only.
 	Kind string
 	// Client and Cluster are the host:port for clients and, if any, for routes.
 	Client, Cluster string
-	// WebSocket has clients speak in WebSocket messages.
+	// WebSocket connects clients over WebSocket.
 	WebSocket bool
 }
 
@@ -46,7 +46,7 @@ type player struct {
 	pool      []string
 	poolSeen  int
 
-	// recorded is, while recording, what each step led to.
+	// recorded holds the responses to each step, by line number. It is nil unless recording.
 	recorded map[int][]string
 }
 
@@ -59,8 +59,8 @@ func (s *Script) Play(target Target, cut Cut) (Transcript, error) {
 	return p.transcript(), err
 }
 
-// Record replays the script against a server and returns its text with the expectations replaced
-// by what happened.
+// Record plays the script against a server and returns its text with the expectations replaced by the actual
+// responses.
 func (s *Script) Record(target Target) (string, error) {
 	if s.options["manual"] || s.Differs != "" {
 		return s.String(), nil
@@ -72,7 +72,7 @@ func (s *Script) Record(target Target) (string, error) {
 	}
 	var out strings.Builder
 	for i, line := range s.lines {
-		if match := expectForm.FindStringSubmatch(line); match != nil && !sendForm.MatchString(line) && !strings.HasPrefix(line, "#") {
+		if match := expectPattern.FindStringSubmatch(line); match != nil && !sendPattern.MatchString(line) && !strings.HasPrefix(line, "#") {
 			continue
 		}
 		fmt.Fprintln(&out, line)
@@ -105,9 +105,8 @@ func (p *player) run() error {
 	return p.syncAll()
 }
 
-// syncAll synchronises all connections twice. The second time covers what the inputs of other
-// connections led to. The connection that has sent last is the first, so that others get its
-// messages before their PONG.
+// syncAll synchronises all connections twice. The second round collects ops caused by the input of other
+// connections. The most recent sender goes first, so that the others receive its messages before their PONG.
 func (p *player) syncAll() error {
 	for round := range 2 {
 		ordered := slices.Clone(p.conns)
@@ -139,7 +138,7 @@ func (p *player) act(step step) error {
 		c.lastSent = p.sent
 		for i := range step.count {
 			if i > 0 {
-				time.Sleep(step.pace)
+				time.Sleep(step.interval)
 			}
 			c.send(c.fill(step.data), p.cut)
 		}
@@ -151,7 +150,7 @@ func (p *player) act(step step) error {
 	return nil
 }
 
-// conn returns the connection of that name; a new one has got its INFO.
+// conn returns the named connection. On first use it connects and waits for the INFO.
 func (p *player) conn(name string, line int) (*conn, error) {
 	for _, c := range p.conns {
 		if c.name == name {
@@ -174,11 +173,11 @@ func (p *player) conn(name string, line int) (*conn, error) {
 	return c, nil
 }
 
-// join has a connection to the cluster port become a route.
-func (p *player) join(c *conn, greeting []byte) error {
-	c.send(greeting, p.cut)
-	// What the server asks is answered when its answer to the first PING is there, so that after
-	// the second one both sides hold the route for good.
+// join performs the route handshake on a connection to the cluster port.
+func (p *player) join(c *conn, handshake []byte) error {
+	c.send(handshake, p.cut)
+	// When the first PONG arrives, the server's own PING has been answered. After the second, both sides
+	// consider the route established.
 	for range 2 {
 		if err := p.syncHidden(c); err != nil {
 			return err
@@ -187,7 +186,7 @@ func (p *player) join(c *conn, greeting []byte) error {
 	return nil
 }
 
-// syncHidden exchanges PING and PONG as if nothing had happened.
+// syncHidden exchanges PING and PONG without recording the PONG.
 func (p *player) syncHidden(c *conn) error {
 	before := c.hidePong()
 	c.send([]byte("PING\r\n"), Whole)
@@ -238,11 +237,11 @@ func (p *player) expect(step step) error {
 		return err
 	}
 	p.wait(timeout, func() bool {
-		got := c.fresh()
+		got := c.unread()
 		return len(got) >= len(step.ops) || !c.alive() ||
 			!p.script.options["unordered"] && !p.equal(step.ops[:len(got)], got)
 	})
-	got := c.fresh()
+	got := c.unread()
 	if len(got) < len(step.ops) || !p.equal(step.ops, got[:len(step.ops)]) {
 		return p.mismatch(step.line, c, strings.Join(describe(step.ops), "\n  "))
 	}
@@ -252,26 +251,26 @@ func (p *player) expect(step step) error {
 
 // equal compares ops with expected ones.
 func (p *player) equal(expected, got []string) bool {
-	expected, got = p.script.arrange(expected), p.script.arrange(got)
+	expected, got = p.script.canonical(expected), p.script.canonical(got)
 	return slices.EqualFunc(expected, got, matches)
 }
 
-// sync exchanges PING and PONG, before which nothing but a new INFO may arrive unless the script
-// says so. A connection that has ended must have been expected to.
+// sync exchanges PING and PONG. Unless the script has the option free, only INFO may arrive before the PONG,
+// and the server may have closed the connection only if the script expected that.
 func (p *player) sync(c *conn) error {
 	if !c.alive() {
-		if !c.closed && len(c.fresh()) > 0 && !p.script.options["free"] {
+		if !c.closed && len(c.unread()) > 0 && !p.script.options["free"] {
 			return p.mismatch(0, c, "nothing more")
 		}
 		return nil
 	}
 	c.send([]byte("PING\r\n"), Whole)
 	for synced := false; !synced; c.seen++ {
-		if !p.wait(opTimeout, func() bool { return len(c.fresh()) > 0 }) {
+		if !p.wait(opTimeout, func() bool { return len(c.unread()) > 0 }) {
 			return p.mismatch(0, c, "PONG at the end")
 		}
-		op := c.fresh()[0]
-		synced = op == "PONG" || op == ended && p.script.options["free"]
+		op := c.unread()[0]
+		synced = op == "PONG" || op == eofOp && p.script.options["free"]
 		if !synced && !p.script.options["free"] && !strings.HasPrefix(op, "INFO ") {
 			return p.mismatch(0, c, "nothing but PONG and INFO at the end")
 		}
@@ -293,19 +292,19 @@ func (p *player) wait(timeout time.Duration, condition func() bool) bool {
 	return true
 }
 
-// record notes what a step led to, once nothing more seems to come.
+// record waits until the connections are quiet and saves the responses to a step.
 func (p *player) record(step step) {
 	for before := p.received(); p.wait(quietTime, func() bool { return p.received() != before }); {
 		before = p.received()
 	}
 	var lines []string
 	for _, c := range p.conns {
-		fresh := c.fresh()
+		fresh := c.unread()
 		if c.closed {
 			continue
 		}
 		c.seen += len(fresh)
-		for _, op := range describe(p.script.arrange(fresh)) {
+		for _, op := range describe(p.script.canonical(fresh)) {
 			lines = append(lines, c.name+"< "+op)
 		}
 	}

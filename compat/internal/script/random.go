@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Generate makes up a conversation of a few connections. It has no expectations, but is as
-// deterministic as a server can be.
+// Generate returns a random script for a few clients. The script has no expectations, but avoids commands
+// whose result is not deterministic.
 func Generate(seed uint64) (*Script, error) {
-	g := generator{random: rand.New(rand.NewPCG(seed, 3)), sids: map[string]int{}}
+	g := generator{random: rand.New(rand.NewPCG(seed, 3)), groups: map[string]int{}}
 	var text strings.Builder
 	fmt.Fprintf(&text, "=== random conversation %d\noption unordered torn free\n", seed)
 	for range 3 + g.random.IntN(8) {
@@ -19,8 +19,8 @@ func Generate(seed uint64) (*Script, error) {
 			text.WriteString(escape([]byte(g.command(conn))))
 		}
 		if g.chance(25) {
-			// What follows in the same write might be looked at or not, so this is the last one.
-			text.WriteString(escape([]byte(g.wrong())))
+			// The invalid command comes last, because a server may or may not process the rest of the write.
+			text.WriteString(escape([]byte(g.invalidCommand())))
 		}
 		text.WriteString("\nsync\n")
 	}
@@ -31,12 +31,12 @@ func Generate(seed uint64) (*Script, error) {
 	return scripts[0], nil
 }
 
-// generator makes up commands.
+// generator generates random commands.
 type generator struct {
 	random *rand.Rand
-	// sids counts the queue groups of each connection: a group has one member, so that no server
-	// has a choice.
-	sids map[string]int
+	// groups counts the queue groups of each connection. Each group has one member, so delivery is
+	// deterministic.
+	groups map[string]int
 }
 
 func (g *generator) pick(options ...string) string { return options[g.random.IntN(len(options))] }
@@ -63,7 +63,7 @@ func (g *generator) command(conn string) string {
 	return g.line(g.pick("PONG", "+OK", "INFO {}"))
 }
 
-// line joins a command line, with an unusual form now and then.
+// line builds a protocol line, sometimes with unusual case or white space.
 func (g *generator) line(verb string, arguments ...string) string {
 	if g.chance(4) {
 		verb = strings.ToLower(verb)
@@ -98,8 +98,8 @@ func (g *generator) queue(conn string) string {
 	if !g.chance(4) {
 		return ""
 	}
-	g.sids[conn]++
-	return fmt.Sprintf("q.%s.%d", conn, g.sids[conn])
+	g.groups[conn]++
+	return fmt.Sprintf("q.%s.%d", conn, g.groups[conn])
 }
 
 func (g *generator) connect() string {
@@ -121,8 +121,8 @@ func (g *generator) connect() string {
 	return "{" + strings.Join(fields, ",") + "}"
 }
 
-// wrong is a command that ends the connection.
-func (g *generator) wrong() string {
+// invalidCommand returns a command that makes the server close the connection.
+func (g *generator) invalidCommand() string {
 	return g.pick("\r\n", " PING\r\n", "PUB a\r\n", "PUB a -1\r\n", "PUB a 9999999\r\n", "PUB a 1\r\nxx\r\n", "SUB a\r\n",
 		"UNSUB \r\n", "HPUB a 2 1\r\n", "-ERR 'x'\r\n", "GET / HTTP/1.1\r\n", "CONNECT {\r\n", "MSG a 1 0\r\n\r\n",
 		"PUB a 1\r\nx\n", "PUB "+strings.Repeat("s", 5000)+" 0\r\n\r\n")

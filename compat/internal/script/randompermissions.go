@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// GeneratePermissions makes up users with permissions, and a conversation of theirs.
+// GeneratePermissions returns a random script for users with random permissions.
 func GeneratePermissions(seed uint64) (*Script, error) {
-	g := generator{random: rand.New(rand.NewPCG(seed, 5)), sids: map[string]int{}}
+	g := generator{random: rand.New(rand.NewPCG(seed, 5)), groups: map[string]int{}}
 	var text strings.Builder
 	fmt.Fprintf(&text, "=== random permissions %d\noption unordered torn free\n| authorization {\n", seed)
 	if g.chance(4) {
@@ -31,7 +31,7 @@ func GeneratePermissions(seed uint64) (*Script, error) {
 		conn := g.pick(conns...)
 		fmt.Fprintf(&text, "%s> ", conn)
 		for range 1 + g.random.IntN(8) {
-			text.WriteString(escape([]byte(g.permitted(conn))))
+			text.WriteString(escape([]byte(g.checkedCommand(conn))))
 		}
 		text.WriteString("\nsync\n")
 	}
@@ -47,28 +47,28 @@ func (g *generator) login(conn string) string {
 		conn, g.chance(2), g.chance(2))
 }
 
-// permitted is a command that may need a permission.
-func (g *generator) permitted(conn string) string {
+// checkedCommand returns a command that may need a permission.
+func (g *generator) checkedCommand(conn string) string {
 	switch n := g.random.IntN(20); {
 	case n < 8:
-		return g.line("SUB", g.place(), g.group(conn), g.sid())
+		return g.line("SUB", g.checkedSubject(), g.group(conn), g.sid())
 	case n < 10:
 		return g.line("UNSUB", g.sid(), g.pick("", "1", "2"))
 	case n < 11:
 		return g.login(conn)
 	}
-	return g.line("PUB", g.place(), g.pick("", "", "a.b", "b"), "2") + "hi\r\n"
+	return g.line("PUB", g.checkedSubject(), g.pick("", "", "a.b", "b"), "2") + "hi\r\n"
 }
 
-// place is a subject that rules may be about.
-func (g *generator) place() string {
+// checkedSubject returns a subject that the permission rules may match.
+func (g *generator) checkedSubject() string {
 	if g.chance(25) {
 		return g.pick("a..b", ".a", "a.", "a.>.b", "$SYS.a")
 	}
 	return g.subjectOf("a", "a", "a", "b", "b", "*", ">")
 }
 
-// subjectOf makes up a subject of such tokens.
+// subjectOf returns a random subject built from the tokens.
 func (g *generator) subjectOf(tokens ...string) string {
 	subject := g.pick(tokens...)
 	for subject != ">" && !strings.HasSuffix(subject, ".>") && strings.Count(subject, ".") < 2 && !g.chance(3) {
@@ -77,13 +77,13 @@ func (g *generator) subjectOf(tokens ...string) string {
 	return subject
 }
 
-// group is a queue group, which nobody else is in.
+// group returns a new queue group name or an empty string.
 func (g *generator) group(conn string) string {
 	if !g.chance(3) {
 		return ""
 	}
-	g.sids[conn]++
-	return fmt.Sprintf("%s.%s.%d", g.pick("p", "q"), conn, g.sids[conn])
+	g.groups[conn]++
+	return fmt.Sprintf("%s.%s.%d", g.pick("p", "q"), conn, g.groups[conn])
 }
 
 func (g *generator) permissions() string {
@@ -102,8 +102,8 @@ func (g *generator) permissions() string {
 	return "{ " + strings.Join(parts, ", ") + " }"
 }
 
-// rules is a list of them. If subscriptions to a.* are allowed, nats-server allows a.> as well, so such are
-// left out.
+// rules returns a list of permission rules. It generates no subscribe allow rule that ends in *, because
+// nats-server also allows a.> when a.* is allowed.
 func (g *generator) rules(kind, list string) string {
 	var rules []string
 	for range 1 + g.random.IntN(3) {

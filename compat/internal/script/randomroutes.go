@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// GenerateRoutes makes up a conversation between two clients of a server and two other servers. It
-// has no expectations, but is as deterministic as a server can be: a queue group has members in one
-// place only.
+// GenerateRoutes returns a random script for two clients and two peers of a server. The script has no
+// expectations. Delivery is deterministic, because all members of a queue group are on one connection.
 func GenerateRoutes(seed uint64) (*Script, error) {
-	g := routeGenerator{generator{random: rand.New(rand.NewPCG(seed, 4)), sids: map[string]int{}}}
+	g := routeGenerator{generator{random: rand.New(rand.NewPCG(seed, 4)), groups: map[string]int{}}}
 	var text strings.Builder
 	fmt.Fprintf(&text, "=== random conversation of servers %d\noption unordered anysid free settled\nserver cluster_name=C\n", seed)
 	fmt.Fprintf(&text, "peer R%s\npeer S%s\n", g.pick("", "", " headers=false"), g.pick("", "", " gossip_mode=1"))
@@ -27,11 +26,11 @@ func GenerateRoutes(seed uint64) (*Script, error) {
 	return scripts[0], nil
 }
 
-// routeGenerator makes up what clients and servers send.
+// routeGenerator generates random commands for clients and peers.
 type routeGenerator struct{ generator }
 
-// step is either one change of interest or a few messages: what is done between two synchronisations
-// must not depend on how a server orders the two.
+// step returns either one interest change or a few messages. It never mixes them, because the result would
+// depend on how a server orders the two.
 func (g *routeGenerator) step(conn string) string {
 	peer := conn == "R" || conn == "S"
 	if g.chance(2) {
@@ -43,7 +42,7 @@ func (g *routeGenerator) step(conn string) string {
 	var out strings.Builder
 	for range 1 + g.random.IntN(4) {
 		if peer {
-			out.WriteString(g.routed())
+			out.WriteString(g.routedMessage())
 		} else {
 			out.WriteString(g.publish(conn))
 		}
@@ -55,7 +54,7 @@ func (g *routeGenerator) interest(conn string) string {
 	if g.chance(3) {
 		return g.line("UNSUB", g.sid())
 	}
-	// A subscription ID is used again now and then, which a server has to ignore.
+	// Subscription IDs sometimes repeat. A server must ignore the duplicate.
 	return g.line("SUB", g.pattern(), g.pick("", "", "q."+conn), g.sid())
 }
 
@@ -68,7 +67,7 @@ func (g *routeGenerator) remoteInterest(conn string) string {
 	if queue != "" && strings.HasSuffix(verb, "+") {
 		weight = g.pick("1", "2", "7")
 	}
-	return plain(verb, origin, g.pick("$G", "$G", "$G", "$G", "$SYS"), g.pattern(), queue, weight)
+	return routeLine(verb, origin, g.pick("$G", "$G", "$G", "$G", "$SYS"), g.pattern(), queue, weight)
 }
 
 func (g *routeGenerator) publish(conn string) string {
@@ -81,8 +80,8 @@ func (g *routeGenerator) publish(conn string) string {
 	return g.line("PUB", g.literal(), g.pick("", "r.1"), fmt.Sprint(len(payload))) + payload + "\r\n"
 }
 
-// routed is a message that another server sends.
-func (g *routeGenerator) routed() string {
+// routedMessage returns a message from a peer.
+func (g *routeGenerator) routedMessage() string {
 	payload, header := strings.Repeat("y", g.random.IntN(12)), ""
 	verb, origin := "RMSG", ""
 	switch g.random.IntN(4) {
@@ -106,12 +105,12 @@ func (g *routeGenerator) routed() string {
 	if verb != "RMSG" {
 		sizes = fmt.Sprintf("%d %s", len(header), sizes)
 	}
-	return plain(verb, origin, "$G", g.literal(), before, queues, sizes) + header + payload + "\r\n"
+	return routeLine(verb, origin, "$G", g.literal(), before, queues, sizes) + header + payload + "\r\n"
 }
 
-// plain joins a line of a server. Other than with lines of clients, nats-server takes two blanks or
-// a tab for a part of the name of an account or of interest.
-func plain(words ...string) string {
+// routeLine joins words with single spaces. On a route, nats-server treats a second space or a tab as part of
+// the account name or subject.
+func routeLine(words ...string) string {
 	return strings.Join(strings.Fields(strings.Join(words, " ")), " ") + "\r\n"
 }
 

@@ -9,19 +9,20 @@ import (
 	"sync"
 )
 
-// replies are the subjects that a server makes up for answers to requests of another account. In
-// scripts they are @reply(1), @reply(2) and so on, in the order in which they are seen.
+// replies holds the reply subjects that a server generates for requests across accounts. Scripts call them
+// @reply(1), @reply(2) and so on, in order of appearance.
 type replies struct {
 	mutex sync.Mutex
 	known []string
 }
 
-// replyInterest is the interest in all replies to an account.
+// replyInterest matches the wildcard interest in all replies to an account.
 var replyInterest = regexp.MustCompile(`_R_\.[-\w]+\.>`)
 
-var replyForm = regexp.MustCompile(`@reply\((\d+)\)`)
+var replyPattern = regexp.MustCompile(`@reply\((\d+)\)`)
 
-// hide puts names in the place of subjects. A message is the first to show one, as its reply.
+// hide replaces generated subjects with placeholders. It learns new subjects from the reply field of
+// messages.
 func (r *replies) hide(op string) string {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -41,12 +42,12 @@ func (r *replies) hide(op string) string {
 	return op
 }
 
-// fill puts subjects in the place of names.
+// fill replaces placeholders with the generated subjects.
 func (r *replies) fill(data []byte) []byte {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	return replyForm.ReplaceAllFunc(data, func(name []byte) []byte {
-		i, err := strconv.Atoi(string(replyForm.FindSubmatch(name)[1]))
+	return replyPattern.ReplaceAllFunc(data, func(name []byte) []byte {
+		i, err := strconv.Atoi(string(replyPattern.FindSubmatch(name)[1]))
 		if err != nil || i < 1 || i > len(r.known) {
 			return name
 		}

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// rttForm is the round trip of who asks in the header by which a server tells a service of it.
-var rttForm = regexp.MustCompile(`(Nats-Request-Info: \{.*)"rtt":\d+`)
+// rttPattern matches the requester's round-trip time in the Nats-Request-Info header.
+var rttPattern = regexp.MustCompile(`(Nats-Request-Info: \{.*)"rtt":\d+`)
 
-// hideRTT sets that to 0, and with it the sizes of the message.
+// hideRTT sets the round-trip time to 0 and adjusts the sizes of the message.
 func hideRTT(op string) string {
 	line, rest, _ := strings.Cut(op, "\r\n")
-	hidden := rttForm.ReplaceAllString(rest, `$1"rtt":0`)
+	hidden := rttPattern.ReplaceAllString(rest, `$1"rtt":0`)
 	if hidden == rest || !strings.HasPrefix(line, "HMSG ") {
 		return op
 	}

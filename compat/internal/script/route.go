@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// greeting is what a server called name says first on a route, given more fields for its INFO. A
-// value may be JSON, and null leaves a field out.
-func greeting(name, fields string) []byte {
+// handshake returns the CONNECT and INFO that a peer with the given name sends on a new route. fields holds
+// extra key=value pairs. A value may be JSON, and null removes the field.
+func handshake(name, fields string) []byte {
 	connect := map[string]any{
 		"echo": true, "verbose": false, "pedantic": false, "tls_required": false, "headers": true,
 		"name": "ID" + name, "cluster": "C", "lnoc": true, "lnocu": true, "ln": true,
@@ -44,15 +44,15 @@ func greeting(name, fields string) []byte {
 	}{{"CONNECT", connect}, {"INFO", info}} {
 		body, err := json.Marshal(line.body)
 		if err != nil {
-			panic(err) // strings, numbers and what was JSON before
+			panic(err) // cannot happen: all values are literals or decoded JSON
 		}
 		fmt.Fprintf(&out, "%s %s\r\n", line.verb, body)
 	}
 	return out.Bytes()
 }
 
-// fill puts in what only a connection tells: signatures and replies, and on a route the server's ID
-// in the place of @ID.
+// fill expands the placeholders that depend on the connection: signatures, reply subjects and, on a route,
+// @ID.
 func (c *conn) fill(data []byte) []byte {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -64,7 +64,7 @@ func (c *conn) fill(data []byte) []byte {
 	return c.replies.fill(data)
 }
 
-// hidePong leaves the next PONG unrecorded, and tells how many were before.
+// hidePong marks the next PONG as unrecorded and returns the number of PONGs hidden so far.
 func (c *conn) hidePong() int {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -72,7 +72,7 @@ func (c *conn) hidePong() int {
 	return c.hidden
 }
 
-// takeHidden reports whether a PONG that has come is one of those.
+// takeHidden reports whether a received PONG must stay unrecorded, and counts it if so.
 func (c *conn) takeHidden() bool {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -90,8 +90,8 @@ func (c *conn) hiddenPongs() int {
 	return c.hidden
 }
 
-// normaliseRoute reduces an op on a route to what servers have to have in common. It is empty if
-// nothing is left: the system account and INFOs that say nothing new are a server's own business.
+// normaliseRoute reduces a route op to the parts on which servers must agree. It returns "" for system
+// account traffic and redundant INFOs, which may differ between implementations.
 func (c *conn) normaliseRoute(op string) string {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -107,7 +107,7 @@ func (c *conn) normaliseRoute(op string) string {
 	return op
 }
 
-// sortGroups sorts the queue groups that a message on a route names, whose order means nothing.
+// sortGroups sorts the queue groups of a routed message, because their order is not significant.
 func sortGroups(op string) string {
 	line, payload, _ := strings.Cut(op, "\r\n")
 	fields := strings.Split(line, " ")
@@ -134,8 +134,8 @@ func sortGroups(op string) string {
 	return strings.Join(fields, " ") + "\r\n" + payload
 }
 
-// normaliseRouteInfo is for an INFO on a route: the server's own first one, one in which it enters
-// lame duck mode, or one about another server.
+// normaliseRouteInfo normalises an INFO on a route. It keeps the server's first INFO, the announcement of
+// lame duck mode, and INFOs about other servers.
 func (c *conn) normaliseRouteInfo(op string) string {
 	var info map[string]any
 	if json.Unmarshal([]byte(strings.TrimPrefix(op, "INFO ")), &info) != nil {
@@ -163,7 +163,7 @@ func (c *conn) normaliseRouteInfo(op string) string {
 			add("nonce", "present")
 		}
 	case first:
-		add("well_formed_id", serverIDForm.MatchString(id))
+		add("well_formed_id", serverIDPattern.MatchString(id))
 		add("address", c.target.Cluster == fmt.Sprintf("%v:%v", info["host"], info["port"]))
 		for _, key := range []string{"cluster", "cluster_dynamic", "headers", "lnoc", "lnocu", "ln"} {
 			add(key, info[key])
@@ -182,7 +182,7 @@ func (c *conn) normaliseRouteInfo(op string) string {
 	return "INFO " + strings.Join(out, " ")
 }
 
-// addresses shows the connect_urls of an INFO, whose order means nothing; own is the server's.
+// addresses returns the sorted connect_urls of an INFO, with the server's own address replaced by "own".
 func addresses(info map[string]any, own string) string {
 	list, _ := info["connect_urls"].([]any)
 	var urls []string
@@ -197,7 +197,7 @@ func addresses(info map[string]any, own string) string {
 	return strings.Join(urls, ",")
 }
 
-// isInterest tells whether an op announces or withdraws interest.
+// isInterest reports whether an op announces or withdraws interest.
 func isInterest(op string) bool {
 	verb, _, _ := strings.Cut(op, " ")
 	return slices.Contains([]string{"RS+", "RS-", "LS+", "LS-"}, verb)

@@ -61,7 +61,7 @@ func TestNextOp(t *testing.T) {
 }
 
 func TestCutsKeepTheBytes(t *testing.T) {
-	for _, size := range []int{0, 1, 2, 100, bytewiseLimit, 100_000} {
+	for _, size := range []int{0, 1, 2, 100, maxBytewise, 100_000} {
 		data := []byte(strings.Repeat("0123456789", size/10+1)[:size])
 		for _, cut := range []Cut{Whole, Bytewise(1), Random(2)} {
 			joined, writes := "", 0
@@ -106,8 +106,8 @@ func TestParseErrors(t *testing.T) {
 	}
 }
 
-// TestPlayNotices plays against servers that are right, and wrong in different ways.
-func TestPlayNotices(t *testing.T) {
+// TestPlayDetectsMismatches plays a script against one correct server and several faulty ones.
+func TestPlayDetectsMismatches(t *testing.T) {
 	text := "=== test\nA> PING\\r\\n\nA< PONG\nA> SUB a 1\\r\\n\n"
 	right := map[string]string{"PING": "PONG\r\n"}
 	for name, answers := range map[string]map[string]string{
@@ -117,7 +117,7 @@ func TestPlayNotices(t *testing.T) {
 		"one too many": {"PING": "PONG\r\n", "SUB a 1": "+OK\r\n"},
 		"one too few":  {},
 		"a message":    {"PING": "PONG\r\n", "SUB a 1": "MSG a 1 0\r\n\r\n"},
-		"end":          {"PING": "PONG\r\n", "SUB a 1": ended},
+		"end":          {"PING": "PONG\r\n", "SUB a 1": eofOp},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -146,7 +146,7 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// fakeServer answers lines as told.
+// fakeServer starts a server that responds to each line with its entry in answers.
 func fakeServer(t *testing.T, answers map[string]string) (addr string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -162,7 +162,7 @@ func fakeServer(t *testing.T, answers map[string]string) (addr string) {
 		_, _ = socket.Write([]byte("INFO {} \r\n"))
 		for lines := bufio.NewScanner(socket); lines.Scan(); {
 			answer := answers[lines.Text()]
-			if answer == ended {
+			if answer == eofOp {
 				return
 			}
 			_, _ = socket.Write([]byte(answer))
@@ -184,7 +184,7 @@ func TestKeys(t *testing.T) {
 		}
 	}
 	if got := strings.Join(filled[3:], " "); got != "@sig() a@b" {
-		t.Errorf("what is no key became %q", got)
+		t.Errorf("text without placeholders became %q", got)
 	}
 }
 
@@ -203,10 +203,10 @@ func TestConfigLines(t *testing.T) {
 		t.Errorf("the settings are %q", got)
 	}
 	if scripts[0].String() != text {
-		t.Errorf("written again it is %q", scripts[0])
+		t.Errorf("String returns %q", scripts[0])
 	}
 	if _, err := Parse(filepath.Join(folder, "script.txt"), "=== a\nconfig two.conf\n"); err == nil {
-		t.Error("a file that there is not is accepted")
+		t.Error("a missing config file is accepted")
 	}
 }
 

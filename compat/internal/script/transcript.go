@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Transcript is what a replay's connections received.
+// Transcript holds the ops that each connection received during a replay.
 type Transcript struct {
 	conns []string
 	ops   map[string][]string
 }
 
-// Mismatch tells that something else arrived than the script expects.
+// Mismatch is the error for an op that the script does not expect.
 type Mismatch struct {
 	file     string
 	line     int
@@ -33,18 +33,18 @@ func (m *Mismatch) Error() string {
 	return fmt.Sprintf("%s: %s expected\n  %s\nbut got\n  %s", where, m.conn, m.expected, got)
 }
 
-// mismatch makes an error of what a connection, or without one the pool, has got since the last
-// step, including what comes in a moment.
+// mismatch returns an error that lists the unread ops of c, after a short wait for more. A nil c stands for
+// the pool.
 func (p *player) mismatch(line int, c *conn, expected string) error {
-	p.wait(surpriseTime, func() bool { return false })
+	p.wait(mismatchDelay, func() bool { return false })
 	m := &Mismatch{file: p.script.File, line: line, conn: "pool", expected: expected}
 	if c != nil {
-		m.conn, m.got = c.name, c.fresh()
+		m.conn, m.got = c.name, c.unread()
 	}
 	return m
 }
 
-// transcript collects what arrived, in the order in which the script allows to compare it.
+// transcript returns the received ops in canonical order.
 func (p *player) transcript() Transcript {
 	t := Transcript{ops: map[string][]string{}}
 	for _, c := range p.conns {
@@ -53,7 +53,7 @@ func (p *player) transcript() Transcript {
 			ops = ops[:c.seen]
 		}
 		t.conns = append(t.conns, c.name)
-		t.ops[c.name] = p.script.arrange(ops)
+		t.ops[c.name] = p.script.canonical(ops)
 	}
 	if p.pool != nil {
 		p.poolMutex.Lock()
@@ -64,15 +64,15 @@ func (p *player) transcript() Transcript {
 	return t
 }
 
-// invalidPublish is a complaint that nats-server repeats if it happens to read the payload later
-// than the line, which is not the case in all runs. In free scripts it counts once.
+// invalidPublish is an error that nats-server sends twice if the payload arrives in a later read than the
+// control line. That depends on timing, so scripts with the option free count it once.
 const invalidPublish = "-ERR 'Invalid Publish Subject'"
 
-// noResponders marks a message that goes to any one of several subscriptions to the reply.
+// noResponders identifies a status message, which may go to any subscription that matches the reply subject.
 const noResponders = "\r\nNATS/1.0 503\r\n"
 
-// arrange brings ops in the order in which the script allows to compare them.
-func (s *Script) arrange(ops []string) []string {
+// canonical removes the differences in order and subscription ID that the script's options allow.
+func (s *Script) canonical(ops []string) []string {
 	if !s.options["unordered"] && !s.options["anysid"] {
 		return ops
 	}
@@ -100,7 +100,7 @@ func (s *Script) arrange(ops []string) []string {
 	return ops
 }
 
-// Diff describes how another transcript differs; it is empty if it does not.
+// Diff describes how other differs from t. It returns "" if they are equal.
 func (t Transcript) Diff(other Transcript) string {
 	var out strings.Builder
 	for _, name := range t.conns {
@@ -123,7 +123,7 @@ func (t Transcript) String() string {
 	return out.String()
 }
 
-// describe writes ops as the lines of a script do, several equal ones in a row as one line.
+// describe formats ops as script lines and merges consecutive equal ops into one line.
 func describe(ops []string) []string {
 	var lines []string
 	for i := 0; i < len(ops); {
