@@ -11,8 +11,8 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestAccountTraffic has clients of an account at two servers send each other messages, and compares what the
-// servers count of them with what nats-servers count.
+// TestAccountTraffic sends messages between clients of one account on two servers, and compares the account
+// statistics with those of nats-server.
 func TestAccountTraffic(t *testing.T) {
 	t.Parallel()
 	want := accountTraffic(t, "nn")
@@ -25,17 +25,17 @@ func TestAccountTraffic(t *testing.T) {
 	})
 }
 
-// accountTraffic returns what each server of a mesh of two counts of the account.
+// accountTraffic returns the account's statistics from each server of a two-node mesh.
 func accountTraffic(t *testing.T, kinds string) (counted [2]string) {
-	m := startMesh(t, mesh.Options{Kinds: kinds, Shoal: subject(), SharedConfig: systemConfig})
+	m := startMesh(t, mesh.Options{Kinds: kinds, Shoal: underTest(), SharedConfig: systemConfig})
 	clients := make([]*nats.Conn, 2)
-	heard := make(chan *nats.Msg, 100)
+	received := make(chan *nats.Msg, 100)
 	for i, n := range m.Nodes {
 		clients[i] = connectNode(t, n, nats.UserInfo("a", "a"))
-		_, err := clients[i].ChanSubscribe("x.*", heard)
+		_, err := clients[i].ChanSubscribe("x.*", received)
 		must(t, err)
 	}
-	_, err := clients[1].ChanQueueSubscribe("work", "workers", heard)
+	_, err := clients[1].ChanQueueSubscribe("work", "workers", received)
 	must(t, err)
 	settle(t, m, clients...)
 	expected := 0
@@ -48,7 +48,7 @@ func accountTraffic(t *testing.T, kinds string) (counted [2]string) {
 	must(t, clients[0].PublishMsg(&nats.Msg{Subject: "work", Header: nats.Header{"A": {"b"}}, Data: []byte("hello")}))
 	must(t, clients[0].Publish("nobody", []byte("hears it")))
 	for range expected + 1 {
-		<-heard
+		<-received
 	}
 	flushAll(t, clients...)
 	for i, n := range m.Nodes {
@@ -61,7 +61,7 @@ func accountTraffic(t *testing.T, kinds string) (counted [2]string) {
 		must(t, response.Body.Close())
 		for _, a := range z.Accounts {
 			if a["acc"] == "A" {
-				delete(a, "num_subscriptions") // nats-server counts those by which the account reaches $SYS
+				delete(a, "num_subscriptions") // nats-server includes the account's imports from $SYS
 				counted[i] = fmt.Sprint(a)
 			}
 		}

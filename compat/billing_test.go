@@ -18,7 +18,7 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// billingFiles are what docs/clients.md shows, with the language that each is marked as there.
+// billingFiles maps each file shown in docs/clients.md to the language of its code block.
 var billingFiles = map[string]string{
 	"clients/users.conf":      "",
 	"clients/billing/main.go": "go",
@@ -29,7 +29,8 @@ var billingFiles = map[string]string{
 	"clients/Billing.cs":      "csharp",
 }
 
-// billingPrograms are those of them that run here. Each is made ready, and its command returned.
+// billingPrograms lists the programs that the tests run. Each function builds one and returns its command
+// line.
 var billingPrograms = map[string]func(t *testing.T) []string{
 	"Go": func(t *testing.T) []string {
 		program := filepath.Join(t.TempDir(), "billing")
@@ -73,31 +74,31 @@ func TestClientsPage(t *testing.T) {
 	}
 }
 
-// TestBilling runs two of each program of docs/clients.md as a queue group, and tells one to end while orders come.
-// There has to be an invoice for each.
+// TestBilling runs two instances of each program of docs/clients.md as a queue group, and stops one while
+// orders arrive. Every order must get an invoice.
 func TestBilling(t *testing.T) {
 	for language, prepare := range billingPrograms {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
 			s := openShop(t, prepare(t))
 			first, second := s.startBilling(t), s.startBilling(t)
-			awaitTrue(t, "a program finds that nobody tells it the tax", func() bool { return strings.Contains(first.printed(t), "tax: ") })
-			s.tellTax(t)
+			awaitTrue(t, "a program reports that the tax request failed", func() bool { return strings.Contains(first.output(t), "tax: ") })
+			s.serveTax(t)
 			s.awaitBilling(t, 2)
 			s.order(t, 5000)
 			ended := make(chan error, 1)
-			go func() { ended <- first.end() }()
+			go func() { ended <- first.stop() }()
 			s.orderUntil(t, ended)
 			s.order(t, 1000)
 			s.invoices.awaitCount(s.orders)
-			must(t, second.end())
+			must(t, second.stop())
 			s.invoices.check(t, s.orders)
 		})
 	}
 }
 
-// TestBillingRefused changes the password of the programs while they run. They end, so that somebody starts them with the
-// new one.
+// TestBillingRefused changes the password while the programs run. They must exit, so that a supervisor can
+// restart them with the new password.
 func TestBillingRefused(t *testing.T) {
 	users, err := os.ReadFile("clients/users.conf")
 	must(t, err)
@@ -110,7 +111,7 @@ func TestBillingRefused(t *testing.T) {
 			t.Cleanup(func() { must(t, server.Kill()) })
 			must(t, server.WaitReady())
 			b := startProgram(t, command, server.URL())
-			awaitTrue(t, "the program is connected", func() bool { return strings.Contains(strings.ToLower(b.printed(t)), "no responders") })
+			awaitTrue(t, "the program is connected", func() bool { return strings.Contains(strings.ToLower(b.output(t)), "no responders") })
 			must(t, server.Reconfigure(strings.ReplaceAll(string(users), "s3cret", "changed")))
 			if err := b.wait(); b.command.ProcessState.ExitCode() != 1 {
 				t.Errorf("the program has ended with %v", err)
@@ -119,7 +120,7 @@ func TestBillingRefused(t *testing.T) {
 	}
 }
 
-// maxOrders is how many orders a shop can count the invoices of.
+// maxOrders limits the number of orders whose invoices a shop can count.
 const maxOrders = 1_000_000
 
 // shop sends orders from the first node of a cluster to programs that write invoices, on any node.
@@ -127,7 +128,7 @@ type shop struct {
 	mesh     *mesh.Mesh
 	client   *nats.Conn
 	command  []string
-	orders   int // how many have been sent
+	orders   int // number of orders sent
 	invoices *tally
 }
 
@@ -150,17 +151,17 @@ func openShop(t *testing.T, command []string) *shop {
 	return s
 }
 
-// order sends so many orders.
+// order publishes count orders.
 func (s *shop) order(t *testing.T, count int) {
 	t.Helper()
 	for range count {
 		must(t, s.client.Publish("orders", strconv.AppendInt(nil, int64(s.orders), 10)))
 		s.orders++
 	}
-	must(t, s.client.FlushTimeout(patience))
+	must(t, s.client.FlushTimeout(testTimeout))
 }
 
-// orderUntil sends orders until something is done.
+// orderUntil publishes orders until done delivers a result.
 func (s *shop) orderUntil(t *testing.T, done <-chan error) {
 	t.Helper()
 	for s.orders < maxOrders/2 {
@@ -172,17 +173,18 @@ func (s *shop) orderUntil(t *testing.T, done <-chan error) {
 			s.order(t, 10)
 		}
 	}
-	t.Fatalf("it is not done after %d orders", s.orders)
+	t.Fatalf("still waiting after %d orders", s.orders)
 }
 
-// tellTax answers the programs that ask for the tax.
-func (s *shop) tellTax(t *testing.T) {
+// serveTax responds to the programs' requests for the tax rate.
+func (s *shop) serveTax(t *testing.T) {
 	t.Helper()
 	_, err := s.client.Subscribe("tax", func(m *nats.Msg) { _ = m.Respond([]byte("19%")) })
 	must(t, err)
 }
 
-// awaitBilling waits until all nodes know that so many programs get orders.
+// awaitBilling waits until the given number of programs subscribe to orders and all nodes know their
+// interest.
 func (s *shop) awaitBilling(t *testing.T, programs int) {
 	t.Helper()
 	awaitTrue(t, "the programs get orders", func() bool {
@@ -195,7 +197,7 @@ func (s *shop) awaitBilling(t *testing.T, programs int) {
 	settle(t, s.mesh, s.client)
 }
 
-// ordersOn counts the clients of a node that get orders.
+// ordersOn counts a node's subscriptions to orders.
 func ordersOn(t *testing.T, n *mesh.Node) int {
 	t.Helper()
 	response, err := http.Get(n.MonitorURL() + "/subsz?subs=1&test=orders")
@@ -206,13 +208,13 @@ func ordersOn(t *testing.T, n *mesh.Node) int {
 	return subsz.Total
 }
 
-// billing is a program that runs.
+// billing is a running billing program.
 type billing struct {
 	command *exec.Cmd
-	log     string // the file that it writes to
+	log     string // path of its log file
 }
 
-// startBilling starts a program that is told all nodes but the one of the shop.
+// startBilling starts a program with the URLs of all nodes except the shop's node.
 func (s *shop) startBilling(t *testing.T) *billing {
 	t.Helper()
 	return startProgram(t, s.command, s.mesh.Nodes[1].URL()+","+s.mesh.Nodes[2].URL())
@@ -230,26 +232,26 @@ func startProgram(t *testing.T, command []string, urls string) *billing {
 	b.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(t, b.command.Start())
 	t.Cleanup(func() {
-		if b.command.ProcessState == nil { // nobody has waited for it
+		if b.command.ProcessState == nil { // Wait has not been called
 			_ = b.command.Process.Kill()
 			_ = b.command.Wait()
 		}
 		if t.Failed() {
-			t.Logf("a program has printed\n%s", b.printed(t))
+			t.Logf("a program has printed\n%s", b.output(t))
 		}
 	})
 	return b
 }
 
-func (b *billing) printed(t *testing.T) string {
+func (b *billing) output(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile(b.log)
 	must(t, err)
 	return string(text)
 }
 
-// end tells the program to end, and waits until it has.
-func (b *billing) end() error {
+// stop sends SIGTERM and waits for the program to exit.
+func (b *billing) stop() error {
 	if err := b.command.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
@@ -258,7 +260,7 @@ func (b *billing) end() error {
 
 // wait waits until the program has ended.
 func (b *billing) wait() error {
-	timer := time.AfterFunc(patience, func() { _ = b.command.Process.Kill() })
+	timer := time.AfterFunc(testTimeout, func() { _ = b.command.Process.Kill() })
 	defer timer.Stop()
 	return b.command.Wait()
 }

@@ -11,24 +11,25 @@ import (
 	"shoal/compat/internal/lab"
 )
 
-// What scripts/chaos measures, once and shorter. Times may be ten times as long as they are on a quiet
-// machine, or more.
+// These tests run the scenarios of scripts/chaos once, with shorter faults. The time limits are at least ten
+// times the values on an idle machine.
 
 var checkLab = sync.OnceValue(lab.Check)
 
-// gossiping is shoal, in a test that needs networks that can be broken.
-func gossiping(t *testing.T) chaos.Contestant {
-	if subject().Name != broker.Shoal.Name {
+// chaosContestant returns shoal as a contestant and marks the test as parallel. It skips the test if the
+// machine cannot run a lab, except in CI.
+func chaosContestant(t *testing.T) chaos.Contestant {
+	if underTest().Name != broker.Shoal.Name {
 		t.Skip("only shoal gossips")
 	}
 	if err := checkLab(); err != nil {
 		if os.Getenv("CI") == "true" {
-			t.Fatal("cannot make networks that can be broken: ", err)
+			t.Fatal("cannot create the lab network: ", err)
 		}
-		t.Skip("cannot make networks that can be broken: ", err)
+		t.Skip("cannot create the lab network: ", err)
 	}
 	t.Parallel()
-	return chaos.Contestant{Name: "shoal", Kind: subject()}
+	return chaos.Contestant{Name: "shoal", Kind: underTest()}
 }
 
 // chaosSettings keep all tests of this file together under a minute, even one after the other.
@@ -36,80 +37,80 @@ var chaosSettings = chaos.Settings{
 	Split: 8 * time.Second, Fault: 5 * time.Second, DetectTimeout: 40 * time.Second, Settle: 500 * time.Millisecond,
 }
 
-func within(t *testing.T, what string, took chaos.Seconds, most float64) {
+func checkWithin(t *testing.T, what string, took chaos.Seconds, limit float64) {
 	t.Helper()
 	t.Logf("%s: %.3f s", what, float64(took))
-	if !(float64(took) <= most) {
-		t.Errorf("%s: took %.3f s instead of at most %v s", what, float64(took), most)
+	if !(float64(took) <= limit) {
+		t.Errorf("%s: took %.3f s instead of at most %v s", what, float64(took), limit)
 	}
 }
 
-// unharmed fails if messages were lost or doubled between nodes that worked.
-func unharmed(t *testing.T, o *chaos.Outcome) {
+// checkDelivery fails the test if messages between healthy nodes were lost or duplicated.
+func checkDelivery(t *testing.T, o *chaos.Outcome) {
 	t.Helper()
 	t.Logf("queue group: %+v, %+v of them until it was noticed, %+v after that; subscribers: %+v", o.Queue, o.BeforeDetection, o.AfterDetection, o.Plain)
 	if o.Plain.Sent == 0 || o.Plain.Lost > 0 || o.Plain.Duplicated > 0 {
-		t.Errorf("subscribers that had nothing to do with it: %+v", o.Plain)
+		t.Errorf("subscribers on healthy nodes: %+v", o.Plain)
 	}
 	if o.Queue.Sent == 0 || o.Queue.Duplicated > 0 || o.AfterDetection.Lost > 0 {
 		t.Errorf("queue group: %+v, after it was noticed: %+v", o.Queue, o.AfterDetection)
 	}
 }
 
-// TestChaosKill kills a node: all others know at once.
+// TestChaosKill checks that all nodes detect a killed node immediately.
 func TestChaosKill(t *testing.T) {
-	o, err := chaos.Kill(gossiping(t), chaosSettings)
+	o, err := chaos.Kill(chaosContestant(t), chaosSettings)
 	must(t, err)
-	within(t, "out of connect_urls", o.OutOfURLs, 5)
-	within(t, "out of routes", o.OutOfRoutes, 5)
-	within(t, "healed", o.Healed, 5)
-	unharmed(t, &o)
+	checkWithin(t, "out of connect_urls", o.OutOfURLs, 5)
+	checkWithin(t, "out of routes", o.OutOfRoutes, 5)
+	checkWithin(t, "healed", o.Healed, 5)
+	checkDelivery(t, &o)
 }
 
-// TestChaosLeave has a node leave.
+// TestChaosLeave stops a node gracefully.
 func TestChaosLeave(t *testing.T) {
-	o, err := chaos.Leave(gossiping(t), chaosSettings)
+	o, err := chaos.Leave(chaosContestant(t), chaosSettings)
 	must(t, err)
-	within(t, "out of connect_urls", o.OutOfURLs, 5)
-	within(t, "out of routes", o.OutOfRoutes, 5)
-	within(t, "healed", o.Healed, 5)
-	unharmed(t, &o)
+	checkWithin(t, "out of connect_urls", o.OutOfURLs, 5)
+	checkWithin(t, "out of routes", o.OutOfRoutes, 5)
+	checkWithin(t, "healed", o.Healed, 5)
+	checkDelivery(t, &o)
 }
 
-// TestChaosFreeze stops the process of a node, which keeps all its connections.
+// TestChaosFreeze suspends a node, so its connections stay open but silent.
 func TestChaosFreeze(t *testing.T) {
-	o, err := chaos.Freeze(gossiping(t), chaosSettings)
+	o, err := chaos.Freeze(chaosContestant(t), chaosSettings)
 	must(t, err)
-	within(t, "out of queues", o.OutOfQueues, 10)
-	within(t, "out of connect_urls", o.OutOfURLs, 40)
-	within(t, "out of routes", o.OutOfRoutes, 40)
-	within(t, "healed", o.Healed, 10)
-	unharmed(t, &o)
+	checkWithin(t, "out of queues", o.OutOfQueues, 10)
+	checkWithin(t, "out of connect_urls", o.OutOfURLs, 40)
+	checkWithin(t, "out of routes", o.OutOfRoutes, 40)
+	checkWithin(t, "healed", o.Healed, 10)
+	checkDelivery(t, &o)
 }
 
-// TestChaosPartition cuts the network in two for longer than it takes to give up the other half.
+// TestChaosPartition splits the network until each half has declared the other half failed.
 func TestChaosPartition(t *testing.T) {
-	o, err := chaos.Partition(gossiping(t), chaosSettings)
+	o, err := chaos.Partition(chaosContestant(t), chaosSettings)
 	must(t, err)
-	within(t, "healed", o.Healed, 20)
-	unharmed(t, &o)
+	checkWithin(t, "healed", o.Healed, 20)
+	checkDelivery(t, &o)
 }
 
-// TestChaosLoss loses much of the gossip, and nothing else: nobody must be given up.
+// TestChaosLoss drops 30% of the gossip packets and no others. No node may be declared failed.
 func TestChaosLoss(t *testing.T) {
-	o, err := chaos.Break(gossiping(t), chaosSettings, lab.Fault{Loss: 0.3, OnlyUDP: true},
+	o, err := chaos.Break(chaosContestant(t), chaosSettings, lab.Fault{Loss: 0.3, OnlyUDP: true},
 		func(nodes []*lab.Node) []*lab.Node { return nodes })
 	must(t, err)
 	if o.Withdrawn > 0 || o.Cut > 0 {
 		t.Errorf("%d addresses were withdrawn and %d routes cut, although all nodes work", o.Withdrawn, o.Cut)
 	}
-	within(t, "healed", o.Healed, 10)
-	unharmed(t, &o)
+	checkWithin(t, "healed", o.Healed, 10)
+	checkDelivery(t, &o)
 }
 
-// TestChaosJoin has nodes meet that know only the first.
+// TestChaosJoin forms a cluster from nodes that know only the seed.
 func TestChaosJoin(t *testing.T) {
-	took, err := chaos.Join(gossiping(t), chaosSettings, 10)
+	took, err := chaos.Join(chaosContestant(t), chaosSettings, 10)
 	must(t, err)
-	within(t, "full mesh", took, 10)
+	checkWithin(t, "full mesh", took, 10)
 }

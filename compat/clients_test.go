@@ -50,7 +50,7 @@ func TestClientAuthorization(t *testing.T) {
 	for _, settings := range []broker.Settings{{"token": "s3cret"}, {"user": "derek", "pass": "bella"}, nil} {
 		compareRuns(t, settings, func(t *testing.T, server *broker.Server, note func(string, ...any)) {
 			for _, name := range slices.Sorted(maps.Keys(options)) {
-				nc, err := nats.Connect(server.URL(), append(options[name], nats.Timeout(patience))...)
+				nc, err := nats.Connect(server.URL(), append(options[name], nats.Timeout(testTimeout))...)
 				note("%s: %v", name, err)
 				if err == nil {
 					note("authorization needed: %v", nc.AuthRequired())
@@ -75,7 +75,7 @@ func publishAndSubscribe(t *testing.T, server *broker.Server, note func(string, 
 	must(t, publisher.PublishRequest("greet.joe", "reply", nil))
 	must(t, publisher.Flush())
 	must(t, subscriber.Flush())
-	_, err := sub.NextMsg(patience)
+	_, err := sub.NextMsg(testTimeout)
 	note("after unsubscribe: %v", err)
 }
 
@@ -145,12 +145,12 @@ func request(t *testing.T, server *broker.Server, note func(string, ...any)) {
 	must(t, err)
 	must(t, service.Flush())
 	for i := range 100 {
-		reply, err := client.Request("double", fmt.Appendf(nil, "%d", i), patience)
+		reply, err := client.Request("double", fmt.Appendf(nil, "%d", i), testTimeout)
 		must(t, err)
 		note("%s", reply.Data)
 	}
 	old := connect(t, server, nats.UseOldRequestStyle())
-	reply, err := old.Request("double", []byte("old"), patience)
+	reply, err := old.Request("double", []byte("old"), testTimeout)
 	must(t, err)
 	note("%s", reply.Data)
 }
@@ -175,11 +175,11 @@ func requestMany(t *testing.T, server *broker.Server, note func(string, ...any))
 
 func noResponders(t *testing.T, server *broker.Server, note func(string, ...any)) {
 	nc := connect(t, server)
-	_, err := nc.Request("nobody.home", []byte("?"), patience)
+	_, err := nc.Request("nobody.home", []byte("?"), testTimeout)
 	note("%v %v", errors.Is(err, nats.ErrNoResponders), err)
 	inbox := subscribe(t, nc, nc.NewRespInbox())
 	must(t, nc.PublishRequest("nobody", inbox.Subject, nil))
-	_, err = inbox.NextMsg(patience)
+	_, err = inbox.NextMsg(testTimeout)
 	note("%v", err)
 	sub := subscribe(t, nc, "somebody")
 	must(t, nc.PublishRequest("somebody", inbox.Subject, nil))
@@ -219,14 +219,14 @@ func unsubscribeAfter(t *testing.T, server *broker.Server, note func(string, ...
 	for range 10 {
 		note("%s", next(t, sub).Data)
 	}
-	_, err = sub.NextMsg(patience)
+	_, err = sub.NextMsg(testTimeout)
 	note("%v", err)
 }
 
 func drain(t *testing.T, server *broker.Server, note func(string, ...any)) {
 	const messages = 5000
 	closed := make(chan struct{})
-	subscriber := connect(t, server, nats.ClosedHandler(func(*nats.Conn) { close(closed) }), nats.DrainTimeout(patience))
+	subscriber := connect(t, server, nats.ClosedHandler(func(*nats.Conn) { close(closed) }), nats.DrainTimeout(testTimeout))
 	var count atomic.Int64
 	_, err := subscriber.Subscribe("many", func(*nats.Msg) { count.Add(1) })
 	must(t, err)

@@ -21,9 +21,8 @@ import (
 	"shoal/node/certs/certtest"
 )
 
-// configured is a configuration file that operators might have, and what clients do with the servers that
-// are started with it.
-type configured struct {
+// configCase is a realistic config file and a client program for the servers that use it.
+type configCase struct {
 	file    string
 	servers int
 	program func(c *configRun)
@@ -37,13 +36,13 @@ type configRun struct {
 	deploy  nkeys.KeyPair
 	certs   map[string]certtest.Certificate
 	ca      string
-	heard   map[*nats.Conn]error // the last complaint of the server
+	lastErr map[*nats.Conn]error // the last server error on each connection
 }
 
-// TestConfigFiles starts nats-server and shoal with the same files. Lines that end with "# shoal" are only
-// for the latter.
+// TestConfigFiles starts nats-server and shoal with the same files. Lines that end with "# shoal" are removed
+// for nats-server.
 func TestConfigFiles(t *testing.T) {
-	for _, c := range []configured{
+	for _, c := range []configCase{
 		{"single.conf", 1, useSingle},
 		{"three.conf", 3, useThree},
 		{"accounts.conf", 1, useAccounts},
@@ -53,20 +52,20 @@ func TestConfigFiles(t *testing.T) {
 		t.Run(c.file, func(t *testing.T) {
 			env := newConfigEnvironment(t)
 			digest := env.digest(t, broker.Oracle, c.file)
-			if got := env.digest(t, subject(), c.file); got != digest {
+			if got := env.digest(t, underTest(), c.file); got != digest {
 				t.Errorf("the digest is %s instead of %s", got, digest)
 			}
 			oracle := env.observe(t, broker.Oracle, c)
-			if got := env.observe(t, subject(), c); !slices.Equal(oracle, got) {
+			if got := env.observe(t, underTest(), c); !slices.Equal(oracle, got) {
 				t.Errorf("clients observed\n%s\ninstead of\n%s", lines(got), lines(oracle))
 			}
 		})
 	}
 }
 
-// configEnvironment is what the files refer to.
+// configEnvironment holds the keys and certificates that the config files refer to.
 type configEnvironment struct {
-	dir    string // with the files as nats-server reads them
+	dir    string // holds the copies of the files for nats-server
 	deploy nkeys.KeyPair
 	certs  map[string]certtest.Certificate
 	ca     string
@@ -120,7 +119,7 @@ func (e *configEnvironment) path(kind broker.Kind, file string) string {
 	return filepath.Join(e.dir, file)
 }
 
-// digest returns what the test of a file prints for its content. It takes the file without the lines of shoal.
+// digest returns the digest that -t prints for a file. It uses the copy without the shoal-only lines.
 func (e *configEnvironment) digest(t *testing.T, kind broker.Kind, file string) string {
 	t.Helper()
 	binary, err := kind.Binary()
@@ -133,11 +132,11 @@ func (e *configEnvironment) digest(t *testing.T, kind broker.Kind, file string) 
 	return digest[1]
 }
 
-func (e *configEnvironment) observe(t *testing.T, kind broker.Kind, c configured) []string {
+func (e *configEnvironment) observe(t *testing.T, kind broker.Kind, c configCase) []string {
 	t.Helper()
-	var book notebook
+	var rec recorder
 	ok := t.Run(kind.Name, func(t *testing.T) {
-		run := &configRun{t: t, note: book.note, deploy: e.deploy, certs: e.certs, ca: e.ca, heard: make(map[*nats.Conn]error)}
+		run := &configRun{t: t, note: rec.note, deploy: e.deploy, certs: e.certs, ca: e.ca, lastErr: make(map[*nats.Conn]error)}
 		var ports, routes, join []string
 		for range c.servers {
 			port, err := broker.FreePort()
@@ -164,15 +163,15 @@ func (e *configEnvironment) observe(t *testing.T, kind broker.Kind, c configured
 			must(t, server.WaitReady())
 		}
 		c.program(run)
-		t.Logf("clients observed\n%s", lines(book.notes))
+		t.Logf("clients observed\n%s", lines(rec.notes))
 	})
 	if !ok {
 		t.FailNow()
 	}
-	return book.notes
+	return rec.notes
 }
 
-// user connects to a server as somebody.
+// user connects to a server as the named user.
 func (c *configRun) user(server int, name string, options ...nats.Option) *nats.Conn {
 	c.t.Helper()
 	nc, err := c.try(server, append(options, nats.UserInfo(name, name+"-pass"))...)
@@ -184,9 +183,9 @@ func (c *configRun) user(server int, name string, options ...nats.Option) *nats.
 
 func (c *configRun) try(server int, options ...nats.Option) (*nats.Conn, error) {
 	nc, err := nats.Connect(c.servers[server].URL(), append([]nats.Option{
-		nats.Timeout(patience),
+		nats.Timeout(testTimeout),
 		nats.NoReconnect(),
-		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // heard will tell
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // noteError records errors
 	}, options...)...)
 	if err == nil {
 		c.t.Cleanup(nc.Close)
@@ -194,41 +193,41 @@ func (c *configRun) try(server int, options ...nats.Option) (*nats.Conn, error) 
 	return nc, err
 }
 
-// refused notes why somebody may not connect.
-func (c *configRun) refused(server int, what string, options ...nats.Option) {
+// noteRefusal tries to connect and notes the error.
+func (c *configRun) noteRefusal(server int, what string, options ...nats.Option) {
 	c.t.Helper()
 	_, err := c.try(server, options...)
 	c.note("%s: %v", what, err)
 }
 
-// sends publishes, and notes what the server complains about.
-func (c *configRun) sends(nc *nats.Conn, subject, text string) {
+// publish publishes a message and notes any server error.
+func (c *configRun) publish(nc *nats.Conn, subject, text string) {
 	c.t.Helper()
 	must(c.t, nc.Publish(subject, []byte(text)))
-	c.hears(nc)
+	c.noteError(nc)
 }
 
-// hears has the server answer, and notes what it has complained about by then.
-func (c *configRun) hears(nc *nats.Conn) {
+// noteError flushes the connection and notes any new server error.
+func (c *configRun) noteError(nc *nats.Conn) {
 	c.t.Helper()
 	must(c.t, nc.Flush())
-	if err := nc.LastError(); err != nil && !errors.Is(c.heard[nc], err) {
-		c.note("complaint: %v", err)
-		c.heard[nc] = err
+	if err := nc.LastError(); err != nil && !errors.Is(c.lastErr[nc], err) {
+		c.note("server error: %v", err)
+		c.lastErr[nc] = err
 	}
 }
 
-// receives notes the next message.
-func (c *configRun) receives(sub *nats.Subscription) {
+// noteMessage notes the next message.
+func (c *configRun) noteMessage(sub *nats.Subscription) {
 	c.t.Helper()
 	m := next(c.t, sub)
 	c.note("%s has %s %q", sub.Subject, m.Subject, m.Data)
 }
 
-// asks notes the answer to a request.
-func (c *configRun) asks(nc *nats.Conn, subject string) {
+// request sends a request and notes the response.
+func (c *configRun) request(nc *nats.Conn, subject string) {
 	c.t.Helper()
-	m, err := nc.Request(subject, []byte("?"), patience)
+	m, err := nc.Request(subject, []byte("?"), testTimeout)
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
 		c.note("%s: nobody answers", subject)
@@ -239,7 +238,7 @@ func (c *configRun) asks(nc *nats.Conn, subject string) {
 	}
 }
 
-func (c *configRun) answers(nc *nats.Conn, subject, queue, text string) {
+func (c *configRun) respond(nc *nats.Conn, subject, queue, text string) {
 	c.t.Helper()
 	_, err := nc.QueueSubscribe(subject, queue, func(m *nats.Msg) { _ = m.Respond([]byte(text)) })
 	must(c.t, err)
@@ -247,14 +246,14 @@ func (c *configRun) answers(nc *nats.Conn, subject, queue, text string) {
 }
 
 func useSingle(c *configRun) {
-	c.refused(0, "a wrong password", nats.UserInfo("app", "wrong"))
-	c.refused(0, "nobody")
+	c.noteRefusal(0, "a wrong password", nats.UserInfo("app", "wrong"))
+	c.noteRefusal(0, "nobody")
 	nc, err := c.try(0, nats.UserInfo("app", "s3cret-bob"))
 	must(c.t, err)
 	c.note("%s, %d bytes", nc.ConnectedServerName(), nc.MaxPayload())
 	sub := subscribe(c.t, nc, "a")
-	c.sends(nc, "a", "b")
-	c.receives(sub)
+	c.publish(nc, "a", "b")
+	c.noteMessage(sub)
 	response, err := http.Get(c.servers[0].Monitor + "/varz")
 	must(c.t, err)
 	defer response.Body.Close()
@@ -274,47 +273,47 @@ func useThree(c *configRun) {
 	nobody, err := c.try(1)
 	must(c.t, err)
 	news, all := subscribe(c.t, guest, "news.>"), subscribe(c.t, nobody, "news.*")
-	c.arrives(editor, "news.first", news, all)
+	c.awaitDelivery(editor, "news.first", news, all)
 	for _, subject := range []string{"news.secret", "other", "news.last"} {
-		c.sends(editor, subject, "x")
+		c.publish(editor, subject, "x")
 	}
 	for range 2 {
-		c.receives(news)
-		c.receives(all)
+		c.noteMessage(news)
+		c.noteMessage(all)
 	}
-	c.sends(guest, "news.mine", "x")
+	c.publish(guest, "news.mine", "x")
 	if _, err := editor.SubscribeSync("news.secret"); err != nil {
 		c.note("%v", err)
 	}
-	c.hears(editor)
+	c.noteError(editor)
 
 	worker := c.user(1, "worker")
-	c.answers(worker, "work.*", "crew", "done")
+	c.respond(worker, "work.*", "crew", "done")
 	_, err = worker.SubscribeSync("work.*")
 	must(c.t, err)
-	c.hears(worker)
+	c.noteError(worker)
 
 	public, err := c.deploy.PublicKey()
 	must(c.t, err)
 	deploy, err := c.try(1, nats.Nkey(public, c.deploy.Sign))
 	must(c.t, err)
-	c.arrives(deploy, "news.deploy", news)
-	c.sends(deploy, "news.deploy", "version 2")
-	c.receives(news)
-	c.sends(deploy, "news.other", "x")
-	c.refused(2, "a wrong password", nats.UserInfo("editor", "wrong"))
+	c.awaitDelivery(deploy, "news.deploy", news)
+	c.publish(deploy, "news.deploy", "version 2")
+	c.noteMessage(news)
+	c.publish(deploy, "news.other", "x")
+	c.noteRefusal(2, "a wrong password", nats.UserInfo("editor", "wrong"))
 }
 
-// arrives publishes until a message comes through to all: servers may still be finding together. What was published
-// before that message has come or is lost by then, so nothing of it is left for what follows.
-func (c *configRun) arrives(from *nats.Conn, subject string, subs ...*nats.Subscription) {
+// awaitDelivery publishes until one message reaches all subscriptions, because the cluster may still be
+// forming. Earlier messages are consumed or lost by then, so they cannot affect later steps.
+func (c *configRun) awaitDelivery(from *nats.Conn, subject string, subs ...*nats.Subscription) {
 	c.t.Helper()
 	const moment = 50 * time.Millisecond
 	round := 0
 	eventually(c.t, subject+" arrives", func() bool {
 		round++
 		text := strconv.Itoa(round)
-		c.sends(from, subject, text)
+		c.publish(from, subject, text)
 		for _, sub := range subs {
 			for {
 				m, err := sub.NextMsg(moment)
@@ -334,29 +333,29 @@ func useAccounts(c *configRun) {
 	shop, store, watch := c.user(0, "shop"), c.user(0, "store"), c.user(0, "watch")
 	orders, everything := subscribe(c.t, store, "shop.orders.>"), subscribe(c.t, store, "internal.>")
 	seen := subscribe(c.t, watch, "orders.>")
-	c.sends(shop, "orders.a", "1")
-	c.receives(orders)
-	c.sends(shop, "old.order", "2")
-	c.receives(orders)
-	c.sends(shop, "order.x.y", "3")
-	c.receives(orders)
-	c.answers(shop, "price.*", "", "5 euros")
-	c.asks(store, "ask.apple")
-	c.asks(store, "price.apple")
-	c.sends(store, "internal.x", "x")
+	c.publish(shop, "orders.a", "1")
+	c.noteMessage(orders)
+	c.publish(shop, "old.order", "2")
+	c.noteMessage(orders)
+	c.publish(shop, "order.x.y", "3")
+	c.noteMessage(orders)
+	c.respond(shop, "price.*", "", "5 euros")
+	c.request(store, "ask.apple")
+	c.request(store, "price.apple")
+	c.publish(store, "internal.x", "x")
 	boss := c.user(0, "boss")
-	c.sends(boss, "internal.x", "4")
-	c.receives(everything)
+	c.publish(boss, "internal.x", "4")
+	c.noteMessage(everything)
 	third := c.user(0, "store")
-	c.refused(0, "one too many", nats.UserInfo("store", "store-pass"))
+	c.noteRefusal(0, "one too many", nats.UserInfo("store", "store-pass"))
 	third.Close()
 	if _, err := seen.NextMsg(50 * time.Millisecond); err == nil {
 		c.t.Error("a message crosses accounts")
 	}
 }
 
-// as presents a certificate.
-func (c *configRun) as(name string) nats.Option {
+// withCert returns an option that presents the named client certificate.
+func (c *configRun) withCert(name string) nats.Option {
 	return func(o *nats.Options) error {
 		if err := nats.RootCAs(c.ca)(o); err != nil {
 			return err
@@ -366,23 +365,23 @@ func (c *configRun) as(name string) nats.Option {
 }
 
 func useEncrypted(c *configRun) {
-	alice, err := c.try(0, c.as("alice"))
+	alice, err := c.try(0, c.withCert("alice"))
 	must(c.t, err)
-	bob, err := c.try(1, c.as("bob"))
+	bob, err := c.try(1, c.withCert("bob"))
 	must(c.t, err)
 	state, err := alice.TLSConnectionState()
 	must(c.t, err)
 	c.note("TLS %x", state.Version)
 	sub := subscribe(c.t, alice, "a.>")
-	c.arrives(bob, "a.x", sub)
-	c.sends(alice, "b.x", "x")
-	c.sends(bob, "a.y", "2")
-	c.receives(sub)
+	c.awaitDelivery(bob, "a.x", sub)
+	c.publish(alice, "b.x", "x")
+	c.publish(bob, "a.y", "2")
+	c.noteMessage(sub)
 	if _, err := c.try(0, nats.RootCAs(c.ca)); err == nil {
-		c.t.Error("nobody needs a certificate")
+		c.t.Error("a client without a certificate was accepted")
 	}
-	if _, err := c.try(0, c.as("server")); err == nil {
-		c.t.Error("a stranger may connect")
+	if _, err := c.try(0, c.withCert("server")); err == nil {
+		c.t.Error("a certificate of an unknown user was accepted")
 	}
 	c.note("monitoring over %.8s", c.servers[0].Monitor)
 }
@@ -400,24 +399,24 @@ func useEverything(c *configRun) {
 		c.note("max payload %d, TLS %v", nc.MaxPayload(), err == nil)
 	}
 	in, out, from := subscribe(c.t, app, "app.in"), subscribe(c.t, guest, "app.out"), subscribe(c.t, other, "from.app")
-	c.sends(guest, "app.in", "1")
-	c.receives(in)
-	c.sends(first, "app.out", "2")
-	c.receives(out)
-	c.receives(from)
-	c.sends(guest, "app.out", "3")
-	c.answers(app, "time", "", "noon")
-	c.asks(other, "time")
-	c.asks(other, "app.in")
+	c.publish(guest, "app.in", "1")
+	c.noteMessage(in)
+	c.publish(first, "app.out", "2")
+	c.noteMessage(out)
+	c.noteMessage(from)
+	c.publish(guest, "app.out", "3")
+	c.respond(app, "time", "", "noon")
+	c.request(other, "time")
+	c.request(other, "app.in")
 	_, err = other.SubscribeSync("a.b.c.d.e.f.g.h.i.j.k.l.m")
 	must(c.t, err)
-	c.hears(other)
+	c.noteError(other)
 	public, err := c.deploy.PublicKey()
 	must(c.t, err)
 	deploy, err := c.try(0, nats.Nkey(public, c.deploy.Sign))
 	must(c.t, err)
-	c.sends(deploy, "app.in", "4")
-	c.receives(in)
-	c.refused(0, "a stranger", nats.UserInfo("stranger", "x"))
+	c.publish(deploy, "app.in", "4")
+	c.noteMessage(in)
+	c.noteRefusal(0, "a stranger", nats.UserInfo("stranger", "x"))
 	c.user(0, "admin")
 }

@@ -9,8 +9,8 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestDashboardWithoutNames looks at a cluster in which nobody has given a name to anything, first whole and then with
-// one server left that others were named to.
+// TestDashboardWithoutNames checks the dashboard of a cluster without cluster, server or client names. It
+// then stops all servers but one, which must report its unreachable routes and seeds.
 func TestDashboardWithoutNames(t *testing.T) {
 	b := newBrowser(t)
 	m := newMesh(t, mesh.Options{Kinds: "ssn", Unnamed: true, ShoalFlags: []string{"--join", "127.0.0.1:1"}})
@@ -34,8 +34,8 @@ func TestDashboardWithoutNames(t *testing.T) {
 		}
 	}
 
-	// No client here is as slow as that.
-	s.is(`window.fetch = async () => new Response(JSON.stringify({total: 1, silent: [], connections: [
+	// Fake the response, because no local client has such a long round-trip time.
+	s.eval(`window.fetch = async () => new Response(JSON.stringify({total: 1, silent: [], connections: [
 		{cid: 7, ip: "fd00::7", port: 4000, account: "$G", server: "a", rtt_ms: 2180}]}))`)
 	s.await(rows + `[0].cells[0].textContent === "[fd00::7]:4000" && [...` + rows + `[0].cells].some(c => c.textContent === "2.2 s")`)
 
@@ -45,8 +45,8 @@ func TestDashboardWithoutNames(t *testing.T) {
 	s.await(`/ is alone, its clients cannot reach clients of other servers: .*127\.0\.0\.1:1/.test(document.getElementById("alert-list").innerText)`)
 }
 
-// TestDashboardOfEqualNames has two servers without configured names whose host names and ports are the same, as in containers.
-// They have their addresses behind the names.
+// TestDashboardOfEqualNames runs two unnamed servers with the same host name and port, as happens in
+// containers. The dashboard must add their addresses to the names.
 func TestDashboardOfEqualNames(t *testing.T) {
 	b := newBrowser(t)
 	port, err := broker.FreePort()

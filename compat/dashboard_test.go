@@ -17,10 +17,10 @@ import (
 	"shoal/node/certs/certtest"
 )
 
-// markup is the name of a client that would rather be part of the page.
+// markup is a client name that attempts HTML injection.
 const markup = `<img src=x onerror="document.title='broken in'">`
 
-// legible is true if no text of the pictures is cut off or overlaps another one.
+// legible is an expression that is true if no label in the charts is clipped or overlaps another.
 const legible = `["mesh", "rates"].every(id => {
 	const all = document.getElementById(id).getBoundingClientRect();
 	const texts = [...document.querySelectorAll("#" + id + " text")].map(e => e.getBoundingClientRect());
@@ -29,28 +29,28 @@ const legible = `["mesh", "rates"].every(id => {
 		texts.every((b, j) => i === j || a.right <= b.left + 1 || b.right <= a.left + 1 || a.bottom <= b.top + 4 || b.bottom <= a.top + 4));
 })`
 
-// seen is a page with the dashboard.
-type seen struct {
+// dashboardPage is a browser tab that shows the dashboard.
+type dashboardPage struct {
 	t    *testing.T
 	ctx  context.Context
 	page *browser.Page
 }
 
-// openDashboard opens the page of the server whose monitoring is at that URL.
-func openDashboard(t *testing.T, b *browser.Browser, url string) *seen {
+// openDashboard opens the dashboard at a server's monitoring URL.
+func openDashboard(t *testing.T, b *browser.Browser, url string) *dashboardPage {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), pagePatience)
+	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 	t.Cleanup(cancel)
 	page, err := b.Open(ctx, url+"/")
 	must(t, err)
-	return &seen{t, ctx, page}
+	return &dashboardPage{t, ctx, page}
 }
 
 // in returns the same page for a subtest.
-func (s *seen) in(t *testing.T) *seen { return &seen{t, s.ctx, s.page} }
+func (s *dashboardPage) in(t *testing.T) *dashboardPage { return &dashboardPage{t, s.ctx, s.page} }
 
-// is reports whether an expression is true on the page.
-func (s *seen) is(expression string) bool {
+// eval evaluates an expression on the page and reports whether it is true.
+func (s *dashboardPage) eval(expression string) bool {
 	s.t.Helper()
 	var yes bool
 	must(s.t, s.page.Evaluate(s.ctx, "Boolean("+expression+")", &yes))
@@ -58,31 +58,30 @@ func (s *seen) is(expression string) bool {
 }
 
 // await waits until an expression is true.
-func (s *seen) await(expression string) {
+func (s *dashboardPage) await(expression string) {
 	s.t.Helper()
-	awaitTrue(s.t, expression, func() bool { return s.is(expression) })
+	awaitTrue(s.t, expression, func() bool { return s.eval(expression) })
 }
 
-func (s *seen) call(method string, params map[string]any) {
+func (s *dashboardPage) call(method string, params map[string]any) {
 	s.t.Helper()
 	must(s.t, s.page.Call(s.ctx, method, params, nil))
 }
 
-// press presses a key and lets it go.
-func (s *seen) press(key string) {
+// press presses and releases a key.
+func (s *dashboardPage) press(key string) {
 	s.t.Helper()
 	for _, kind := range []string{"keyDown", "keyUp"} {
 		s.call("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "code": key})
 	}
 }
 
-// TestDashboard looks at the page of one node while the cluster, of which one server is a nats-server,
-// changes.
+// TestDashboard watches one node's dashboard while the cluster changes. One member is a nats-server.
 func TestDashboard(t *testing.T) {
 	b := newBrowser(t)
 	m := newMesh(t, mesh.Options{Kinds: "sssn"})
 	for _, n := range m.Nodes {
-		n.Name += ".broker.example.com" // which is left out, as all have it
+		n.Name += ".broker.example.com" // the dashboard omits a common suffix
 	}
 	must(t, m.Start())
 	awaitMesh(t, m)
@@ -105,17 +104,17 @@ func TestDashboard(t *testing.T) {
 		const rows = `document.getElementById("connections").tBodies[0].rows`
 		s.await(fmt.Sprintf(`%s.length === 1 && %[1]s[0].cells[0].textContent === %q`, rows, markup))
 		const search = `document.querySelector("#connections-form input")`
-		s.is(search + `.focus(), ` + search + `.value = "nobody", ` + search + `.dispatchEvent(new Event("input", {bubbles: true}))`)
+		s.eval(search + `.focus(), ` + search + `.value = "nobody", ` + search + `.dispatchEvent(new Event("input", {bubbles: true}))`)
 		s.await(rows + `.length === 0`)
-		s.is(search + `.value = "ONERROR", ` + search + `.dispatchEvent(new Event("input", {bubbles: true}))`)
+		s.eval(search + `.value = "ONERROR", ` + search + `.dispatchEvent(new Event("input", {bubbles: true}))`)
 		s.await(rows + `.length === 1`)
 	})
 	t.Run("keyboard", func(t *testing.T) {
 		s := s.in(t)
-		s.is(fmt.Sprintf(`document.querySelector('.server[data-id="%s"]').focus()`, m.Nodes[0].ID()))
+		s.eval(fmt.Sprintf(`document.querySelector('.server[data-id="%s"]').focus()`, m.Nodes[0].ID()))
 		s.press("Enter")
 		s.await(fmt.Sprintf(`document.querySelector("#connections-form select").value === %q`, m.Nodes[0].ID()))
-		s.is(`document.querySelector("#connections th[aria-sort] button").focus()`)
+		s.eval(`document.querySelector("#connections th[aria-sort] button").focus()`)
 		s.await(`document.activeElement.tagName === "BUTTON"`)
 	})
 	t.Run("phone, light and dark", func(t *testing.T) {
@@ -140,10 +139,10 @@ func TestDashboard(t *testing.T) {
 	s.await(`!document.getElementById("alerts").hidden`)
 	s.await(`document.querySelectorAll(".link").length === 3`)
 
-	if complaints := s.page.Problems(); len(complaints) > 0 {
-		t.Errorf("the browser complains: %q", complaints)
+	if problems := s.page.Problems(); len(problems) > 0 {
+		t.Errorf("browser errors: %q", problems)
 	}
-	t.Run("the server that tells hangs", func(t *testing.T) {
+	t.Run("the dashboard's server hangs", func(t *testing.T) {
 		s := s.in(t)
 		s.await(`document.body.className === "live"`)
 		must(t, m.Nodes[0].Signal(syscall.SIGSTOP))
@@ -152,18 +151,18 @@ func TestDashboard(t *testing.T) {
 		s.await(`document.body.className === "live"`)
 	})
 
-	if !s.is(`performance.getEntriesByType("resource").every(r => r.name.startsWith(location.origin))`) {
-		t.Error("the page has asked others for something")
+	if !s.eval(`performance.getEntriesByType("resource").every(r => r.name.startsWith(location.origin))`) {
+		t.Error("the page loaded a resource from another origin")
 	}
-	if s.is(`document.title === "broken in"`) {
-		t.Error("the name of a client has become part of the page")
+	if s.eval(`document.title === "broken in"`) {
+		t.Error("a client name was rendered as HTML")
 	}
 	if file := os.Getenv("COMPAT_SCREENSHOT"); file != "" {
 		must(t, s.page.Screenshot(s.ctx, file))
 	}
 }
 
-// TestDashboardWarns has a server whose certificate expires tomorrow, which the page says.
+// TestDashboardWarns checks the warning for a certificate that expires tomorrow.
 func TestDashboardWarns(t *testing.T) {
 	b := newBrowser(t)
 	authority, err := certtest.New(t.TempDir())

@@ -1,27 +1,31 @@
-// Package compat holds the tests that shoal answers clients exactly as nats-server does. They run
-// the real nats-server beside shoal, so that nothing they compare with is made up.
+// Package compat tests that shoal responds to clients exactly as nats-server does. The tests run a
+// real nats-server beside shoal and compare the two.
 //
-//   - TestScripts plays the conversations in testdata/scripts, whole and cut at all and at random
-//     places; package script tells how they are written. "go test -run TestScripts -update" writes
-//     down what nats-server answers, to be reviewed as a change.
-//   - TestRouteScripts does so with testdata/routes, in which the test plays other servers of the
-//     cluster as well.
-//   - TestAuthScripts does so with testdata/auth, about users, permissions and accounts: both servers are
-//     started with the same configuration file.
-//   - TestScriptsOverWebSocket plays testdata/scripts inside WebSocket messages.
-//   - TestRandomConversations, TestRandomRoutes and TestRandomPermissions do the same with made up conversations;
-//     -conversations says how many, and -seed repeats one.
-//   - TestMesh… runs meshes of both kinds of servers; -kinds picks the mesh, as in -kinds=nns for two
-//     nats-servers and a shoal. TestUpgradePage and TestSeedServersPage follow a page of the
-//     documentation of nats-server, command by command.
-//   - TestClients, TestMany… and TestServer… run programs written with nats.go, TestNode… with the
-//     client libraries for Node.js, also over WebSocket, and TestBrowser… with those in Chromium.
-//   - TestC runs programs written with the client library for C.
-//   - TestBilling… run the programs that docs/clients.md shows, in Go, JavaScript and C, on a cluster.
-//   - TestChaos… break clusters on networks made for it, as scripts/chaos does; they need root.
+//	cd compat
+//	go test -run TestScripts .
+//	go test -run TestMesh -kinds=nns .
+//
+// Start reading at scripts_test.go. The main groups of tests are:
+//
+//   - TestScripts plays the conversations in testdata/scripts: whole, byte by byte and split at
+//     random. Package script describes the format. With -update, the test records the responses of
+//     nats-server in the files; review them like any other change.
+//   - TestRouteScripts plays testdata/routes, where the test also acts as the server's peers.
+//   - TestAuthScripts plays testdata/auth, which covers users, permissions and accounts. Both
+//     servers get the same config file.
+//   - TestScriptsOverWebSocket plays testdata/scripts over WebSocket.
+//   - TestRandom… play generated conversations. -conversations sets their number, and -seed
+//     repeats one.
+//   - TestMesh… run mixed clusters. -kinds selects one mix: nns is two nats-servers and one shoal.
+//   - TestUpgradePage and TestSeedServersPage run the commands from a page of the nats-server
+//     documentation.
+//   - TestClients, TestMany… and TestServer… use nats.go. TestC uses the C library. TestNode… use
+//     the Node.js libraries, also over WebSocket, and TestBrowser… use them in Chromium.
+//   - TestBilling… run the Go, JavaScript and C programs from docs/clients.md on a cluster.
+//   - TestChaos… inject faults into virtual networks, as scripts/chaos does. They need root.
 //   - TestReconnectStorm, TestSlowConsumers and TestGuessers put shoal under load.
-//   - TestSecrets… plant secrets everywhere and look for them in whatever comes out.
+//   - TestSecrets… check that no output contains a secret.
 //
-// The environment variables SHOAL_BIN and NATS_SERVER_BIN name ready binaries, which saves
-// building them. COMPAT_SELF=1 puts nats-server in the place of shoal, to test the tests.
+// Set SHOAL_BIN and NATS_SERVER_BIN to use prebuilt binaries. COMPAT_SELF=1 replaces shoal with
+// nats-server, which checks the tests themselves.
 package compat

@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// TestFloodedServerServesOthers has publishers send as fast as the server reads, one more than there
-// are processors, and a quiet client that wants its PINGs answered. It needs a process of its own
-// for the server: in the test's own, other goroutines keep the scheduler attentive.
+// TestFloodedServerServesOthers checks that a server answers PINGs while publishers flood it. There is one
+// more publisher than there are CPUs. The server must be a separate process: in the test process, other
+// goroutines would wake the scheduler and hide starvation.
 func TestFloodedServerServesOthers(t *testing.T) {
 	const (
 		pings = 40
-		// most is a hundred times what is normal; a server that forgets the others takes longer.
-		most = 5 * time.Second
+		// maxRTT is a hundred times the normal value. A starved client waits longer.
+		maxRTT = 5 * time.Second
 	)
-	server := startServer(t, subject(), nil)
+	server := startServer(t, underTest(), nil)
 	batch := bytes.Repeat([]byte("PUB flood 16\r\n0123456789abcdef\r\n"), 2000)
 	var stop atomic.Bool
 	ended := make(chan struct{})
@@ -41,13 +41,13 @@ func TestFloodedServerServesOthers(t *testing.T) {
 		began := time.Now()
 		_, err := quiet.Write([]byte("PING\r\n"))
 		must(t, err)
-		must(t, quiet.SetReadDeadline(began.Add(patience)))
+		must(t, quiet.SetReadDeadline(began.Add(testTimeout)))
 		_, err = io.ReadFull(quiet, answer)
 		must(t, err)
-		if took := time.Since(began); took > most {
+		if took := time.Since(began); took > maxRTT {
 			t.Errorf("a PING was answered after %v", took)
 		}
-		if string(answer) == "PING\r\n" { // the server's own; its answer and ours are still to come
+		if string(answer) == "PING\r\n" { // a PING from the server: answer it, then read our PONG
 			_, err = quiet.Write([]byte("PONG\r\n"))
 			must(t, err)
 			_, err = io.ReadFull(quiet, answer)

@@ -23,11 +23,11 @@ import (
 )
 
 var (
-	guessTime = flag.Duration("guess", 2*time.Second, "for how long TestGuessers has somebody guess passwords")
-	guessKind = flag.String("guesskind", "shoal", "the kind of server that is guessed at, shoal or nats-server")
+	guessTime = flag.Duration("guess", 2*time.Second, "how long TestGuessers sends wrong passwords")
+	guessKind = flag.String("guesskind", "shoal", "the server that TestGuessers attacks: shoal or nats-server")
 )
 
-// What guessers and the pair that works meanwhile do.
+// Parameters of the password guessers and of the legitimate client pair.
 const (
 	guessers     = 50
 	guessRate    = 10_000 // per second
@@ -36,12 +36,12 @@ const (
 	guessPayload = 8
 )
 
-// TestGuessers has 50 connections present 10,000 wrong passwords per second while two clients talk to each
-// other. It reports how late their messages are, at that server and at another one that is left alone, which
-// tells what the machine is to blame for. All must arrive, and no memory may be lost. The guessers wait for
-// no answer, since that would come late; a second run has them wait. -guess=10s tells more.
+// TestGuessers sends 10,000 wrong passwords per second from 50 connections while two clients exchange
+// messages. All messages must arrive, and the server must not leak memory. The test logs the latency on the
+// attacked server and on a control server, which shows the effect of machine load. Refusals are delayed, so
+// the guessers wait for them in one run and not in the other. Use -guess=10s for more reliable numbers.
 func TestGuessers(t *testing.T) {
-	kind := subject()
+	kind := underTest()
 	if *guessKind == broker.Oracle.Name {
 		kind = broker.Oracle
 	}
@@ -63,8 +63,8 @@ func TestGuessers(t *testing.T) {
 			settings := broker.Settings{}
 			settings.AddConfig(config)
 			server := startServer(t, kind, settings)
-			calm := startServer(t, kind, settings)
-			both := []*pair{newPair(t, server.Addr), newPair(t, calm.Addr)}
+			control := startServer(t, kind, settings)
+			both := []*pair{newPair(t, server.Addr), newPair(t, control.Addr)}
 			runPairs(t, both, time.Second) // warms up
 			quiet := runPairs(t, both, *guessTime)
 			before, err := server.RSS()
@@ -82,13 +82,13 @@ func TestGuessers(t *testing.T) {
 				t.Logf("memory %d MiB before, %d MiB after", before>>20, now>>20)
 				return now < before+32<<20
 			})
-			t.Logf("%s: %s guesses with %.0f %% of a core; 99 %% of messages before, meanwhile and after within %v %v %v, at the other server %v %v %v",
+			t.Logf("%s: %s guesses with %.0f %% of a core; p99 latency before, during and after: %v %v %v; on the control server: %v %v %v",
 				kind.Name, made, 100*used.Seconds()/guessTime.Seconds(), quiet[0], busy[0], after[0], quiet[1], busy[1], after[1])
 		})
 	}
 }
 
-// pair is two clients, of whom one sends to the other the time.
+// pair is a publisher that sends timestamps and a subscriber that measures their latency.
 type pair struct {
 	publisher net.Conn
 	received  chan time.Duration
@@ -129,7 +129,7 @@ func newPair(t *testing.T, addr string) *pair {
 	return p
 }
 
-// runPairs has pairs run at the same time.
+// runPairs runs the pairs concurrently and returns the result of each.
 func runPairs(t *testing.T, pairs []*pair, d time.Duration) []time.Duration {
 	t.Helper()
 	took := make([]time.Duration, len(pairs))
@@ -143,14 +143,14 @@ func runPairs(t *testing.T, pairs []*pair, d time.Duration) []time.Duration {
 	return took
 }
 
-// cpuTime is what the server has used of the processor.
+// cpuTime returns the CPU time that the server has used.
 func cpuTime(t *testing.T, server *broker.Server) time.Duration {
 	t.Helper()
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", server.PID()))
 	must(t, err)
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	var ticks time.Duration
-	for _, field := range fields[11:13] { // in user mode and in the kernel
+	for _, field := range fields[11:13] { // user and system time
 		n, err := strconv.Atoi(field)
 		must(t, err)
 		ticks += time.Duration(n)
@@ -158,7 +158,7 @@ func cpuTime(t *testing.T, server *broker.Server) time.Duration {
 	return ticks * time.Second / 100
 }
 
-// run sends for a while, and returns what 99 % of the messages took at most.
+// run publishes for d and returns the 99th percentile of the latency.
 func (p *pair) run(d time.Duration) (time.Duration, error) {
 	message := []byte("PUB t 8\r\n12345678\r\n")
 	const at = len("PUB t 8\r\n")
@@ -176,7 +176,7 @@ func (p *pair) run(d time.Duration) (time.Duration, error) {
 	for i := range took {
 		select {
 		case took[i] = <-p.received:
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			return 0, fmt.Errorf("only %d of %d messages have arrived", i, sent)
 		}
 	}
@@ -184,8 +184,8 @@ func (p *pair) run(d time.Duration) (time.Duration, error) {
 	return took[sent*99/100].Round(10 * time.Microsecond), nil
 }
 
-// startGuessers starts another process that guesses. The function that it returns ends that, and returns
-// how many guesses there were per second.
+// startGuessers starts a child process that guesses passwords. The returned function stops it and returns the
+// guesses per second.
 func startGuessers(t *testing.T, addr string, wait bool) (end func() string) {
 	self, err := os.Executable()
 	must(t, err)
@@ -209,9 +209,10 @@ func startGuessers(t *testing.T, addr string, wait bool) (end func() string) {
 	}
 }
 
-// guess is the process that guesses, until its standard input ends. It prints how often.
+// guess is the main function of the child process. It guesses until its standard input closes, then prints
+// the number of guesses.
 func guess(what string) int {
-	// A guesser is somewhere else, and does not take the server's processor.
+	// Lower the priority, because a real attacker does not share the server's CPU.
 	if inverse, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0); err == nil {
 		_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, 20-inverse+10)
 	}
@@ -243,7 +244,7 @@ func guess(what string) int {
 	return 0
 }
 
-// guessOnce presents a wrong password, and reports whether it got as far as that.
+// guessOnce connects and sends a wrong password. It reports whether the password was sent.
 func guessOnce(addr string, n int64, wait bool) bool {
 	socket, err := net.Dial("tcp", addr)
 	if err != nil {

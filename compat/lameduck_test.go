@@ -14,8 +14,8 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// fewConfig lets in clients without credentials, and a user who may do little.
-const fewConfig = `
+// restrictedConfig accepts clients without credentials and defines a user with few permissions.
+const restrictedConfig = `
 authorization {
   users: [
     { user: all, password: pass }
@@ -34,7 +34,7 @@ func TestC(t *testing.T) {
 	compareLameDucks(t, func(ctx context.Context, url string) *exec.Cmd { return exec.CommandContext(ctx, program, url) })
 }
 
-// TestNodeLameDuck runs programs for Node.js that meet refusals and a lame duck.
+// TestNodeLameDuck runs Node.js programs against refusals and lame duck mode.
 func TestNodeLameDuck(t *testing.T) {
 	installNodeLibraries(t)
 	for _, library := range nodeLibraries {
@@ -49,29 +49,29 @@ func TestNodeLameDuck(t *testing.T) {
 	}
 }
 
-// compareLameDucks runs a program with nats-server and with the server under test. Both have to make it print the same.
+// compareLameDucks runs a program against nats-server and the server under test. The output must be the same.
 func compareLameDucks(t *testing.T, program func(ctx context.Context, url string) *exec.Cmd) {
 	t.Helper()
 	oracle := runUntilLameDuck(t, broker.Oracle, program)
-	if got := runUntilLameDuck(t, subject(), program); !slices.Equal(oracle, got) {
+	if got := runUntilLameDuck(t, underTest(), program); !slices.Equal(oracle, got) {
 		t.Errorf("the program observed\n%s\ninstead of\n%s", lines(got), lines(oracle))
 	}
 }
 
-// runUntilLameDuck runs a program with the URL of a server, and returns the lines that it prints. When it says that
-// it is subscribed, the server becomes a lame duck, and another takes its place.
+// runUntilLameDuck runs a program against a server and returns its output lines. When the program prints
+// "subscribed", the server enters lame duck mode and a new server replaces it.
 func runUntilLameDuck(t *testing.T, kind broker.Kind, program func(ctx context.Context, url string) *exec.Cmd) (printed []string) {
 	t.Helper()
-	settings := broker.Settings{"port": quietPort(t)}
-	settings.AddConfig(fewConfig)
+	settings := broker.Settings{"port": stablePort(t)}
+	settings.AddConfig(restrictedConfig)
 	first, err := broker.Start(kind, settings)
 	must(t, err)
 	defer func() { must(t, first.Kill()) }()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*testTimeout)
 	defer cancel()
 	command := program(ctx, first.URL())
-	var complaints bytes.Buffer
-	command.Stderr = &complaints
+	var stderr bytes.Buffer
+	command.Stderr = &stderr
 	output, err := command.StdoutPipe()
 	must(t, err)
 	must(t, command.Start())
@@ -79,17 +79,17 @@ func runUntilLameDuck(t *testing.T, kind broker.Kind, program func(ctx context.C
 		printed = append(printed, scanner.Text())
 		if scanner.Text() == "subscribed" {
 			must(t, first.Signal(syscall.SIGUSR2))
-			must(t, first.WaitStopped(patience))
+			must(t, first.WaitStopped(testTimeout))
 			startServer(t, kind, settings)
 		}
 	}
 	if err := command.Wait(); err != nil {
-		t.Fatalf("with %s: %v\n%s\n%s", kind.Name, err, lines(printed), complaints.String())
+		t.Fatalf("with %s: %v\n%s\n%s", kind.Name, err, lines(printed), stderr.String())
 	}
 	return printed
 }
 
-// buildC compiles the programs in C. Without the library the test is skipped, but not where CI runs.
+// buildC compiles the C programs. It skips the test if the library is missing, except in CI.
 func buildC(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "programs")

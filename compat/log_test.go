@@ -12,11 +12,11 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// TestLogRotation looks at the files that servers leave when their log has grown too large.
+// TestLogRotation checks the files that a server creates when its log reaches the size limit.
 func TestLogRotation(t *testing.T) {
 	t.Parallel()
 	old := regexp.MustCompile(`^log\.\d{4}(\.\d\d){5}\.\d{9}$`)
-	for _, kind := range []broker.Kind{broker.Oracle, subject()} {
+	for _, kind := range []broker.Kind{broker.Oracle, underTest()} {
 		t.Run(kind.Name, func(t *testing.T) {
 			dir := t.TempDir()
 			startServer(t, kind, withConfig(fmt.Sprintf("logfile: %q, logfile_size_limit: 100, logfile_max_num: 3, debug: true",
@@ -26,7 +26,7 @@ func TestLogRotation(t *testing.T) {
 				must(t, err)
 				for i, e := range entries {
 					if (e.Name() == "log") != (i == 0) || i > 0 && !old.MatchString(e.Name()) {
-						t.Fatalf("there is %s", e.Name())
+						t.Fatalf("unexpected file %s", e.Name())
 					}
 				}
 				return len(entries) == 3
@@ -40,11 +40,11 @@ func TestLogRotation(t *testing.T) {
 	}
 }
 
-// TestRemoteSyslog has servers log to a collector, with the same severities.
+// TestRemoteSyslog checks that both servers send the same severities to a syslog collector.
 func TestRemoteSyslog(t *testing.T) {
 	t.Parallel()
 	severities := make(map[string][]string)
-	for _, kind := range []broker.Kind{broker.Oracle, subject()} {
+	for _, kind := range []broker.Kind{broker.Oracle, underTest()} {
 		t.Run(kind.Name, func(t *testing.T) {
 			collector, err := net.ListenPacket("udp", "127.0.0.1:0")
 			must(t, err)
@@ -58,7 +58,7 @@ func TestRemoteSyslog(t *testing.T) {
 			line := regexp.MustCompile(`^<(\d+)>\S+ \S+ (\S+)\[\d+\]: (?:.* - )?(Server is ready|Client connection created)`)
 			buf := make([]byte, 64<<10)
 			for len(severities[kind.Name]) < 2 {
-				must(t, collector.SetReadDeadline(time.Now().Add(patience)))
+				must(t, collector.SetReadDeadline(time.Now().Add(testTimeout)))
 				n, _, err := collector.ReadFrom(buf)
 				must(t, err)
 				if m := line.FindSubmatch(buf[:n]); m != nil {
@@ -70,12 +70,12 @@ func TestRemoteSyslog(t *testing.T) {
 			}
 		})
 	}
-	if got, want := fmt.Sprint(severities[subject().Name]), fmt.Sprint(severities[broker.Oracle.Name]); got != want {
+	if got, want := fmt.Sprint(severities[underTest().Name]), fmt.Sprint(severities[broker.Oracle.Name]); got != want {
 		t.Errorf("the severities are %s, want %s", got, want)
 	}
 }
 
-// withConfig has a server be started with a configuration file.
+// withConfig returns settings that pass text as the config file.
 func withConfig(text string) broker.Settings {
 	settings := broker.Settings{}
 	settings.AddConfig(text + "\n")

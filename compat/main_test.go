@@ -31,12 +31,12 @@ func run(m *testing.M) int {
 	defer os.RemoveAll(dir)
 	broker.UseBuildDir(dir)
 	raiseFileLimit()
-	// shoal has a limit in any case, and nats-server tells its own only if it is set.
+	// shoal always reports a memory limit, but nats-server does so only if one is set.
 	os.Setenv("GOMEMLIMIT", "16GiB")
 	return m.Run()
 }
 
-// raiseFileLimit makes room for thousands of connections, here and in the servers started.
+// raiseFileLimit allows thousands of connections in this process and its children.
 func raiseFileLimit() {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) == nil {
@@ -51,16 +51,15 @@ func flagGiven(name string) bool {
 	return given
 }
 
-// subject is the kind of server under test.
-func subject() broker.Kind {
+// underTest returns the kind of server under test.
+func underTest() broker.Kind {
 	if os.Getenv("COMPAT_SELF") != "" {
 		return broker.Oracle
 	}
 	return broker.Shoal
 }
 
-// startServer runs a server until the end of the test, which fails if the server does not last
-// until then.
+// startServer runs a server until the test ends. The test fails if the server exits earlier.
 func startServer(t *testing.T, kind broker.Kind, settings broker.Settings) *broker.Server {
 	t.Helper()
 	server, err := broker.Start(kind, settings)

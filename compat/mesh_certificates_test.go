@@ -10,7 +10,7 @@ import (
 	"shoal/node/certs/certtest"
 )
 
-// TestMeshCertificates has servers let each other in by what their certificates say.
+// TestMeshCertificates checks route authentication by certificate.
 func TestMeshCertificates(t *testing.T) {
 	authority, err := certtest.New(t.TempDir())
 	must(t, err)
@@ -56,7 +56,7 @@ func TestMeshCertificates(t *testing.T) {
 				for _, n := range m.Nodes {
 					must(t, n.WaitReady())
 					if !isShoal(n) {
-						continue // it takes a connection for a route until it is told otherwise
+						continue // nats-server lists a route until the refusal arrives
 					}
 					peers, err := n.Peers()
 					must(t, err)

@@ -6,14 +6,14 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshConfigs has meshes whose routes are configured in other ways than by default: with pools
-// of connections or without, with compression, with a connection for one account.
+// TestMeshConfigs runs meshes with non-default route options: connection pools, compression and pinned
+// accounts.
 func TestMeshConfigs(t *testing.T) {
 	for name, test := range map[string]struct {
 		kinds  []string
-		config string   // of nats-server
-		shared string   // of both
-		flags  []string // of shoal
+		config string   // for nats-server
+		shared string   // for both
+		flags  []string // for shoal
 	}{
 		"no pool":           {[]string{"nns"}, "cluster { pool_size: -1 }", "", nil},
 		"a pool of one":     {[]string{"nns"}, "cluster { pool_size: 1 }", "", nil},
@@ -60,10 +60,9 @@ func TestMeshConfigs(t *testing.T) {
 	}
 }
 
-// TestMeshUnequalPools has meshes whose nodes have pools of different sizes. There, an account's
-// interest goes over one connection and the messages for others' interest over another, so that a
-// request can overtake the interest in its answer. This happens between nats-servers as well, and
-// so there are no requests here.
+// TestMeshUnequalPools runs meshes whose nodes have different pool sizes. An account's interest and its
+// messages then use different connections, so a request can overtake the interest in its reply subject. That
+// also happens between nats-servers, so this test sends no requests.
 func TestMeshUnequalPools(t *testing.T) {
 	for _, test := range []struct{ config, size string }{{"", "5"}, {"cluster { pool_size: 5 }\n", "2"}} {
 		forKinds(t, []string{"nns", "ssn", "nsn"}, func(t *testing.T, kinds string) {

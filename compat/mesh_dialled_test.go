@@ -12,8 +12,8 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshDialled plays servers that a node dials, because it was told to or because it has heard
-// of them, and looks at how it introduces itself: that decides who else hears of it.
+// TestMeshDialled checks the handshake that a node sends to configured and discovered peers. The handshake
+// decides whether the peer announces the node to others.
 func TestMeshDialled(t *testing.T) {
 	forKinds(t, []string{"s", "n"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, User: "router", Password: "s3cret"})
@@ -22,10 +22,10 @@ func TestMeshDialled(t *testing.T) {
 		n.Routes = []string{"nats://me:pass1@" + first.addr()}
 		must(t, n.Start())
 
-		told := first.next(t, 0)
+		seedRoute := first.next(t, 0)
 		want := map[string]any{"user": "me", "pass": "pass1", "cluster": n.Cluster, "headers": true, "name": n.ID(), "lang": nil, "gateway": nil}
 		for key, value := range want {
-			if got := told.connect[key]; got != value {
+			if got := seedRoute.connect[key]; got != value {
 				t.Errorf("CONNECT has %s %v instead of %v", key, got, value)
 			}
 		}
@@ -34,48 +34,48 @@ func TestMeshDialled(t *testing.T) {
 			"host": "127.0.0.1", "port": portOf(n.ClusterAddr()), "ldm": nil, "lnoc": true, "ln": true,
 		}
 		for key, value := range want {
-			if got := told.info[key]; got != value {
+			if got := seedRoute.info[key]; got != value {
 				t.Errorf("INFO has %s %v instead of %v", key, got, value)
 			}
 		}
-		if got := fmt.Sprint(told.info["connect_urls"]); got != "["+n.Addr()+"]" {
+		if got := fmt.Sprint(seedRoute.info["connect_urls"]); got != "["+n.Addr()+"]" {
 			t.Errorf("INFO has connect_urls %s", got)
 		}
 
-		// What is told of others is passed on with them.
+		// The node repeats the gossip mode of an announcement when it dials the announced server.
 		for mode, wantMode := range []any{nil, 1.0, 2.0} {
 			other := listenAsPeer(t, fmt.Sprintf("other%d", mode), n.Cluster)
-			news := other.info()
-			news["ip"] = "nats-route://" + other.addr() + "/"
-			news["auth_required"] = true
+			announcement := other.info()
+			announcement["ip"] = "nats-route://" + other.addr() + "/"
+			announcement["auth_required"] = true
 			if mode > 0 {
-				news["gossip_mode"] = mode
+				announcement["gossip_mode"] = mode
 			}
-			told.sendInfo(t, news)
-			heard := other.next(t, mode)
-			if got := heard.info["gossip_mode"]; got != wantMode {
-				t.Errorf("a server heard of with gossip mode %d gets INFO with gossip_mode %v", mode, got)
+			seedRoute.sendInfo(t, announcement)
+			discovered := other.next(t, mode)
+			if got := discovered.info["gossip_mode"]; got != wantMode {
+				t.Errorf("a discovered server with gossip mode %d gets INFO with gossip_mode %v", mode, got)
 			}
-			// nats-server gives its own credentials to those it has heard of, and so must shoal.
-			if user, pass := heard.connect["user"], heard.connect["pass"]; user != "router" || pass != "s3cret" {
-				t.Errorf("a server heard of is given the user %v and the password %v", user, pass)
+			// nats-server sends its own credentials to discovered peers, and shoal must too.
+			if user, pass := discovered.connect["user"], discovered.connect["pass"]; user != "router" || pass != "s3cret" {
+				t.Errorf("a discovered server is given the user %v and the password %v", user, pass)
 			}
 		}
 
-		// A node that loses a configured route comes back as before: whoever it dials has lost sight
-		// of it, and has to tell others.
+		// After losing a configured route, the node repeats its first handshake. The peer has forgotten the
+		// node and must announce it again.
 		for range 3 {
-			must(t, told.socket.Close())
-			told = first.next(t, 0)
-			if got := told.info["gossip_mode"]; got != nil {
+			must(t, seedRoute.socket.Close())
+			seedRoute = first.next(t, 0)
+			if got := seedRoute.info["gossip_mode"]; got != nil {
 				t.Errorf("after the loss of the route, INFO has gossip_mode %v", got)
 			}
 		}
 	})
 }
 
-// TestMeshDialsAgain has a node lose a route to a server that it has only heard of. nats-server
-// tries once to get it back; shoal goes on until the server says that it leaves.
+// TestMeshDialsAgain closes the route to a discovered peer. nats-server retries once. shoal retries until the
+// peer announces that it is leaving.
 func TestMeshDialsAgain(t *testing.T) {
 	forKinds(t, []string{"s"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds})
@@ -86,45 +86,45 @@ func TestMeshDialsAgain(t *testing.T) {
 		first := listenAsPeer(t, "first", n.Cluster)
 		n.Routes = []string{"nats://" + first.addr()}
 		must(t, n.Start())
-		told := first.next(t, 0)
+		seedRoute := first.next(t, 0)
 
 		other := listenAsPeer(t, "other", n.Cluster)
-		news := other.info()
-		news["ip"] = "nats-route://" + other.addr() + "/"
-		told.sendInfo(t, news)
-		heard := other.next(t, 0)
+		announcement := other.info()
+		announcement["ip"] = "nats-route://" + other.addr() + "/"
+		seedRoute.sendInfo(t, announcement)
+		discovered := other.next(t, 0)
 		for range 2 {
-			// The server is away for longer than some attempts take.
+			// Keep the peer down for several attempts.
 			must(t, other.listener.Close())
-			must(t, heard.socket.Close())
-			complaints := strings.Count(n.RunLog(), other.addr())
-			awaitTrue(t, "attempts to connect to one that is away", func() bool {
-				return strings.Count(n.RunLog(), other.addr()) >= complaints+2
+			must(t, discovered.socket.Close())
+			attempts := strings.Count(n.RunLog(), other.addr())
+			awaitTrue(t, "attempts to dial the stopped peer", func() bool {
+				return strings.Count(n.RunLog(), other.addr()) >= attempts+2
 			})
 			other.listen(t, other.addr())
-			heard = other.next(t, 0)
+			discovered = other.next(t, 0)
 		}
 		leaving := other.info()
 		leaving["ldm"] = true
-		heard.sendInfo(t, leaving)
-		heard.sync(t)
-		must(t, heard.socket.Close())
+		discovered.sendInfo(t, leaving)
+		discovered.sync(t)
+		must(t, discovered.socket.Close())
 		select {
 		case <-other.accepted:
 			t.Error("a server that left is dialled again")
-		case <-time.After(quiet):
+		case <-time.After(quietPeriod):
 		}
 	})
 }
 
-// peerListener is a server that nodes dial.
+// peerListener is a fake peer that nodes dial.
 type peerListener struct {
 	name, cluster string
 	listener      net.Listener
 	accepted      chan *dialledPeer
 }
 
-// dialledPeer is a connection over which a node has introduced itself.
+// dialledPeer is a connection on which a node has completed the handshake.
 type dialledPeer struct {
 	socket        net.Conn
 	reader        *bufio.Reader
@@ -149,7 +149,7 @@ func (p *peerListener) listen(t *testing.T, addr string) {
 			if err != nil {
 				return
 			}
-			go p.welcome(t, socket)
+			go p.handshake(t, socket)
 		}
 	}()
 }
@@ -161,7 +161,7 @@ func portOf(addr string) float64 {
 	return float64(tcp.Port)
 }
 
-// info is how the server introduces itself.
+// info returns the INFO fields of the fake peer.
 func (p *peerListener) info() map[string]any {
 	return map[string]any{
 		"server_id": "ID" + p.name + p.cluster, "server_name": p.name, "version": "2.15.2", "proto": 1, "go": "go1.26",
@@ -170,10 +170,9 @@ func (p *peerListener) info() map[string]any {
 	}
 }
 
-// welcome introduces the server to a node, and reads until the node has introduced itself. A
-// connection that the node ends before, as nats-server does with the one for its system account,
-// does not count.
-func (p *peerListener) welcome(t *testing.T, socket net.Conn) {
+// handshake sends the peer's INFO and reads the node's CONNECT and INFO. It ignores a connection that closes
+// early, such as nats-server's route for the system account.
+func (p *peerListener) handshake(t *testing.T, socket net.Conn) {
 	d := &dialledPeer{socket: socket, reader: bufio.NewReaderSize(socket, 64<<10)}
 	t.Cleanup(func() { _ = socket.Close() })
 	d.sendInfo(t, p.info())
@@ -204,7 +203,7 @@ func (p *peerListener) next(t *testing.T, what int) *dialledPeer {
 	select {
 	case d := <-p.accepted:
 		return d
-	case <-time.After(meshPatience):
+	case <-time.After(meshTimeout):
 		t.Fatalf("%s is not dialled (%d)", p.name, what)
 		return nil
 	}

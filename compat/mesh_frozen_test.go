@@ -9,9 +9,9 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshFrozen stops a node as if its machine had no time for it, while others send it more than
-// sockets hold. They go on without it, and afterwards it is a node like any other. shoal gives up
-// such a node when the deadline for writing has passed.
+// TestMeshFrozen suspends a node while a peer sends it more than the socket buffers hold. The other nodes
+// must keep working, and the node must rejoin when it resumes. shoal closes the route when the write deadline
+// expires.
 func TestMeshFrozen(t *testing.T) {
 	for _, kinds := range []string{"sss", "ssn", "nns", "nsn"} {
 		if *onlyKinds != "" && *onlyKinds != kinds {
@@ -36,7 +36,7 @@ func TestMeshFrozen(t *testing.T) {
 			settle(t, m, publisher, subscriber, guest)
 
 			must(t, frozen.Signal(syscall.SIGSTOP))
-			t.Cleanup(func() { _ = frozen.Signal(syscall.SIGCONT) }) // or it could not be told to stop
+			t.Cleanup(func() { _ = frozen.Signal(syscall.SIGCONT) }) // a frozen process cannot handle SIGTERM
 			payload := make([]byte, size)
 			for i := range messages {
 				binary.BigEndian.PutUint64(payload, uint64(i))
@@ -48,10 +48,10 @@ func TestMeshFrozen(t *testing.T) {
 			flood.await()
 			flood.check(t, messages)
 			if isShoal(m.Nodes[0]) { // nats-server may wait for it
-				must(t, mesh.Poll(meshPatience, func() error {
+				must(t, mesh.Poll(meshTimeout, func() error {
 					peers, err := m.Nodes[0].Peers()
 					if err == nil && peers[frozen.ID()] != nil {
-						err = fmt.Errorf("%s has still a route to the frozen node", m.Nodes[0])
+						err = fmt.Errorf("%s still has a route to the frozen node", m.Nodes[0])
 					}
 					return err
 				}))

@@ -16,9 +16,9 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshGarbage sends nearly right lines to the cluster port of a node that is at work, half of
-// them after a handshake that is right. All that may come of it are closed connections. That is
-// required of shoal only: nats-server 2.15.2 panics at an RS- without arguments.
+// TestMeshGarbage sends corrupted lines to the cluster port of a busy node, half of them after a valid
+// handshake. The only allowed effect is that those connections close. The test targets only shoal, because
+// nats-server 2.15.2 panics on an RS- without arguments.
 func TestMeshGarbage(t *testing.T) {
 	forKinds(t, []string{"ss", "sn"}, func(t *testing.T, kinds string) {
 		lines := 100_000
@@ -39,7 +39,7 @@ func TestMeshGarbage(t *testing.T) {
 		awaitAddresses(t, watchers, m.Nodes)
 		before, err := target.Peers()
 		must(t, err)
-		work := startWork(t, m, m.Nodes)
+		work := startWorkload(t, m, m.Nodes)
 
 		const perConnection = 20
 		var sent, registered atomic.Int64
@@ -51,13 +51,13 @@ func TestMeshGarbage(t *testing.T) {
 					name := fmt.Sprintf("garbage-%d-%d", worker, i)
 					shake := ""
 					if i%2 == 1 {
-						shake = greeting(name, target.Cluster)
+						shake = routeHandshake(name, target.Cluster)
 					}
 					var text bytes.Buffer
 					for range perConnection {
 						text.Write(garbageLine(random, target.Cluster))
 					}
-					ok, err := throw(target.ClusterAddr(), shake, text.Bytes())
+					ok, err := sendToCluster(target.ClusterAddr(), shake, text.Bytes())
 					if err != nil {
 						t.Errorf("%s: %v", name, err)
 						return
@@ -77,7 +77,7 @@ func TestMeshGarbage(t *testing.T) {
 		}
 
 		work.stop(t, m)
-		must(t, mesh.Poll(meshPatience, func() error {
+		must(t, mesh.Poll(meshTimeout, func() error {
 			after, err := target.Peers()
 			if err != nil {
 				return err
@@ -89,14 +89,14 @@ func TestMeshGarbage(t *testing.T) {
 		}))
 		nc := connectNode(t, target)
 		for _, subject := range []string{"garbage.x", "garbage.y.z", "garbage.1"} {
-			must(t, mesh.Poll(meshPatience, func() error { return wantNoResponders(nc, subject) }))
+			must(t, mesh.Poll(meshTimeout, func() error { return wantNoResponders(nc, subject) }))
 		}
 		awaitAddresses(t, watchers, m.Nodes)
 		meshPublish(t, m)
 	})
 }
 
-// rids are the connections to each peer.
+// rids returns the route IDs for each peer.
 func rids(peers mesh.Peers) map[string][]uint64 {
 	all := map[string][]uint64{}
 	for id, routes := range peers {
@@ -107,36 +107,35 @@ func rids(peers mesh.Peers) map[string][]uint64 {
 	return all
 }
 
-// greeting is what a server says first on a route.
-func greeting(name, cluster string) string {
+// routeHandshake returns the CONNECT, INFO and PING that open a route.
+func routeHandshake(name, cluster string) string {
 	return fmt.Sprintf(`CONNECT {"verbose":false,"pedantic":false,"headers":true,"name":"%s","cluster":"%s","lnoc":true,"ln":true}`+"\r\n"+
 		`INFO {"server_id":"%s","server_name":"%s","version":"2.15.2","proto":1,"host":"127.0.0.1","port":1,"headers":true,`+
 		`"max_payload":1048576,"cluster":"%s","lnoc":true,"lnocu":true,"ln":true,"connect_urls":["10.0.0.1:4222"]}`+"\r\nPING\r\n",
 		name, cluster, name, name, cluster)
 }
 
-// throw sends a greeting, if any, and text to a cluster port, and waits until the server closes the
-// connection, which it has to as nothing more will come. It reports whether the greeting led to a
-// route.
-func throw(addr, greeting string, text []byte) (ok bool, err error) {
+// sendToCluster sends an optional handshake and then text to a cluster port. It half-closes the connection
+// and waits for the server to close it. It reports whether the handshake established a route.
+func sendToCluster(addr, handshake string, text []byte) (ok bool, err error) {
 	socket, err := net.DialTimeout("tcp", addr, 10*time.Second)
 	if err != nil {
 		return false, err
 	}
 	defer socket.Close()
-	if err := socket.SetDeadline(time.Now().Add(meshPatience)); err != nil {
+	if err := socket.SetDeadline(time.Now().Add(meshTimeout)); err != nil {
 		return false, err
 	}
 	reader := bufio.NewReaderSize(socket, 4<<10)
-	if greeting != "" {
-		// After the second PONG both sides have it for a route.
-		if _, err := socket.Write([]byte(greeting)); err != nil {
+	if handshake != "" {
+		// After the second PONG, both sides consider the route established.
+		if _, err := socket.Write([]byte(handshake)); err != nil {
 			return false, err
 		}
 		for pongs := 0; pongs < 2; {
 			line, err := reader.ReadString('\n')
 			if err != nil {
-				return false, fmt.Errorf("the greeting led to %w", err)
+				return false, fmt.Errorf("handshake: %w", err)
 			}
 			switch strings.TrimSpace(line) {
 			case "PING":
@@ -159,7 +158,7 @@ func throw(addr, greeting string, text []byte) (ok bool, err error) {
 	return ok, nil
 }
 
-// garbageLines are what lines are made from. They name subjects that nobody else uses.
+// garbageLines are the templates for garbageLine. No other client uses their subjects.
 var garbageLines = []string{
 	"RS+ $G garbage.x\r\n", "RS+ $G garbage.> q 3\r\n", "RS- $G garbage.x\r\n", "RS- $G garbage.> q\r\n",
 	"LS+ LC $G garbage.*\r\n", "LS+ LC $G garbage.y q 1\r\n", "LS- LC $G garbage.*\r\n", "RS+ $SYS garbage.s\r\n",
@@ -174,7 +173,7 @@ var garbageLines = []string{
 	"SUB garbage.x 1\r\n", "PUB garbage.x 2\r\nhi\r\n", "MSG garbage.x 1 2\r\nhi\r\n", "\r\n", " \r\n",
 }
 
-// garbageLine makes a line with zero to three mistakes.
+// garbageLine returns a template with zero to three random mutations.
 func garbageLine(random *rand.Rand, cluster string) []byte {
 	line := []byte(strings.ReplaceAll(garbageLines[random.IntN(len(garbageLines))], "CLUSTER", cluster))
 	for range random.IntN(4) {

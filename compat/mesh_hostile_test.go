@@ -15,9 +15,9 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// entangled are accounts that messages take many ways through: to shorter and longer subjects, over a third account,
-// to services and back, and by mappings. Each has a user of its name.
-const entangled = `
+// crossAccountConfig defines many paths for messages: imports that shorten or lengthen the subject, a chain
+// through a third account, services and mappings. Each account has a user of the same name.
+const crossAccountConfig = `
 accounts {
 	A {
 		users: [ { user: A, password: p } ]
@@ -46,18 +46,18 @@ accounts {
 }
 `
 
-// TestMeshHostilePeer has a server that belongs to the cluster send whatever it likes through imports, mappings, queue
-// groups and traces, while clients of the same server go on with their work.
+// TestMeshHostilePeer sends random traffic from an accepted peer through imports, mappings, queue groups and
+// traces. The server's clients must keep working.
 func TestMeshHostilePeer(t *testing.T) {
 	t.Parallel()
-	const lasts = time.Second
+	const duration = time.Second
 	base := *seed
 	if base == 0 {
 		base = rand.Uint64N(1e9)
 	}
 	t.Logf("-seed=%d", base)
 	settings := broker.Settings{"cluster_name": "C"}
-	settings.AddConfig(entangled)
+	settings.AddConfig(crossAccountConfig)
 	server := startServer(t, broker.Shoal, settings)
 	t.Cleanup(func() {
 		if log := server.Log(); t.Failed() || strings.Contains(log, "panic") {
@@ -66,7 +66,7 @@ func TestMeshHostilePeer(t *testing.T) {
 	})
 	connect := func(account string) *nats.Conn {
 		nc, err := nats.Connect(server.URL(), nats.UserInfo(account, "p"), nats.NoReconnect(),
-			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // of headers that are none
+			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // ignore errors about malformed headers
 			nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 				if err != nil {
 					t.Errorf("the client of %s has lost its connection: %v", account, err)
@@ -74,7 +74,7 @@ func TestMeshHostilePeer(t *testing.T) {
 			}))
 		must(t, err)
 		t.Cleanup(nc.Close)
-		// It reads what the other server sends as well.
+		// The client also receives the peer's messages.
 		all, err := nc.Subscribe(">", func(*nats.Msg) {})
 		must(t, err)
 		must(t, all.SetPendingLimits(-1, -1))
@@ -90,7 +90,7 @@ func TestMeshHostilePeer(t *testing.T) {
 	flushAll(t, a, b, c)
 
 	var sending sync.WaitGroup
-	end := time.Now().Add(lasts)
+	end := time.Now().Add(duration)
 	for worker := range uint64(2) {
 		sending.Go(func() {
 			random := rand.New(rand.NewPCG(base, worker))
@@ -100,7 +100,7 @@ func TestMeshHostilePeer(t *testing.T) {
 					choices[i] = byte(random.Uint32())
 				}
 				name := fmt.Sprintf("hostile-%d-%d", worker, i)
-				if ok, err := throw(server.Cluster, greeting(name, "C"), []byte(wiretest.Routed(choices, "none"))); !ok || err != nil {
+				if ok, err := sendToCluster(server.Cluster, routeHandshake(name, "C"), []byte(wiretest.Routed(choices, "none"))); !ok || err != nil {
 					t.Errorf("%s: %v", name, err)
 					return
 				}
@@ -112,11 +112,11 @@ func TestMeshHostilePeer(t *testing.T) {
 		want := strconv.Itoa(rounds)
 		must(t, a.Publish("deliver.honest", []byte(want)))
 		for _, s := range []*nats.Subscription{near, far} {
-			if m, err := s.NextMsg(meshPatience); err != nil || string(m.Data) != want {
+			if m, err := s.NextMsg(meshTimeout); err != nil || string(m.Data) != want {
 				t.Fatalf("%s: got %+v, %v, want %s", s.Subject, m, err, want)
 			}
 		}
-		if m, err := b.Request("l.honest", []byte(want), meshPatience); err != nil || string(m.Data) != want {
+		if m, err := b.Request("l.honest", []byte(want), meshTimeout); err != nil || string(m.Data) != want {
 			t.Fatalf("the service has answered %+v, %v, want %s", m, err, want)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshManySubscriptions announces ten thousand subscriptions to a peer, half of them before it
-// comes, and withdraws them.
+// TestMeshManySubscriptions announces 10,000 subscriptions to a peer and then withdraws them. Half of them
+// exist before the peer joins.
 func TestMeshManySubscriptions(t *testing.T) {
 	forKinds(t, []string{"ss", "sn", "ns", "nn"}, func(t *testing.T, kinds string) {
 		const subscriptions = 10_000
@@ -34,12 +34,12 @@ func TestMeshManySubscriptions(t *testing.T) {
 		awaitMesh(t, m)
 		t.Logf("%d subscriptions were known %v after the start", subscriptions/2, time.Since(began))
 		publisher := connectNode(t, m.Nodes[1])
-		quiet := subscriptionsAt(t, m.Nodes[1], m.Nodes[0]) - subscriptions/2
+		baseline := subscriptionsAt(t, m.Nodes[1], m.Nodes[0]) - subscriptions/2
 		began = time.Now()
 		subscribeMany(subscriptions/2, subscriptions)
-		must(t, m.AwaitInterest(meshPatience))
+		must(t, m.AwaitInterest(meshTimeout))
 		t.Logf("%d more took %v", subscriptions/2, time.Since(began))
-		if got := subscriptionsAt(t, m.Nodes[1], m.Nodes[0]) - quiet; got < subscriptions-10 || got > subscriptions+10 {
+		if got := subscriptionsAt(t, m.Nodes[1], m.Nodes[0]) - baseline; got < subscriptions-10 || got > subscriptions+10 {
 			t.Errorf("the peer knows of %d subscriptions, not %d", got, subscriptions)
 		}
 
@@ -55,7 +55,7 @@ func TestMeshManySubscriptions(t *testing.T) {
 					t.Fatalf("%q came for %s on %s", m.Data, m.Sub.Subject, m.Subject)
 				}
 				tally.add(m)
-			case <-time.After(stall):
+			case <-time.After(stallTimeout):
 				tally.check(t, subscriptions)
 				t.FailNow()
 			}
@@ -72,10 +72,10 @@ func TestMeshManySubscriptions(t *testing.T) {
 		}
 		settle(t, m, subscriber)
 		t.Logf("their withdrawal took %v", time.Since(began))
-		if got := subscriptionsAt(t, m.Nodes[1], m.Nodes[0]); got > quiet+10 || got < quiet-10 {
-			t.Errorf("the peer knows of %d subscriptions instead of %d", got, quiet)
+		if got := subscriptionsAt(t, m.Nodes[1], m.Nodes[0]); got > baseline+10 || got < baseline-10 {
+			t.Errorf("the peer knows of %d subscriptions instead of %d", got, baseline)
 		}
-		// Each request must be turned down.
+		// Each request must get a no-responders status.
 		_, err := publisher.ChanSubscribe("turned.down", arrivals)
 		must(t, err)
 		for i := range subscriptions {
@@ -86,10 +86,10 @@ func TestMeshManySubscriptions(t *testing.T) {
 			select {
 			case answer := <-arrivals:
 				if answer.Header.Get("Status") != "503" {
-					t.Fatalf("request %d was not turned down but led to %q", i, answer.Data)
+					t.Fatalf("request %d got %q instead of no responders", i, answer.Data)
 				}
-			case <-time.After(stall):
-				t.Fatalf("only %d of %d requests were turned down", i, subscriptions)
+			case <-time.After(stallTimeout):
+				t.Fatalf("only %d of %d requests got no responders", i, subscriptions)
 			}
 		}
 	})

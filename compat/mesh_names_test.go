@@ -11,12 +11,12 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshNames has two nodes meet whose clusters have the same name, different ones, or none.
+// TestMeshNames connects two nodes with equal, different or missing cluster names.
 func TestMeshNames(t *testing.T) {
 	for _, test := range []struct {
 		what  string
 		names [2]string
-		want  string // the name of both in the end, "" if they stay apart, "*" for any
+		want  string // the final name; "" if the nodes must not connect, "*" for any name
 	}{
 		{"the same", [2]string{"B", "B"}, "B"},
 		{"different", [2]string{"B", "A"}, ""},
@@ -70,7 +70,7 @@ func wantPeers(t *testing.T, n *mesh.Node, count int) {
 	}
 }
 
-// TestMeshUnnamed has nodes without a name become one cluster.
+// TestMeshUnnamed forms a cluster from nodes without a cluster name.
 func TestMeshUnnamed(t *testing.T) {
 	for _, test := range []struct {
 		kinds    string
@@ -96,8 +96,8 @@ func TestMeshUnnamed(t *testing.T) {
 	}
 }
 
-// TestMeshUnnamedGrows has nodes join a cluster without a name that is at work. When nats-servers
-// adopt another name they close routes, so only shoal has to get by without losing messages.
+// TestMeshUnnamedGrows adds nodes to a busy unnamed cluster and checks that no message is lost. It applies
+// only to shoal, because nats-server closes its routes when it adopts another name.
 func TestMeshUnnamedGrows(t *testing.T) {
 	forKinds(t, []string{"ssss"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, Unnamed: true, Topology: func(i, _ int) []int {
@@ -109,7 +109,7 @@ func TestMeshUnnamedGrows(t *testing.T) {
 		must(t, m.Nodes[0].Start())
 		must(t, m.Nodes[1].Start())
 		awaitMesh(t, m)
-		work := startWork(t, m, m.Running())
+		work := startWorkload(t, m, m.Running())
 		for _, n := range m.Nodes[2:] {
 			work.awaitMore(t)
 			must(t, n.Start())
@@ -121,8 +121,7 @@ func TestMeshUnnamedGrows(t *testing.T) {
 	})
 }
 
-// TestMeshAuthorization has nodes ask each other for a password, which those that learn of each
-// other have to give as well.
+// TestMeshAuthorization requires a password on routes, including routes to discovered peers.
 func TestMeshAuthorization(t *testing.T) {
 	forKinds(t, []string{"nsns", "ssss", "snnn"}, func(t *testing.T, kinds string) {
 		m := startMesh(t, mesh.Options{Kinds: kinds, Topology: mesh.Seed, User: "router", Password: "s3cret"})
@@ -133,34 +132,34 @@ func TestMeshAuthorization(t *testing.T) {
 	})
 }
 
-// TestMeshWrongPassword has a node dial another with a password that is wrong, or without one.
-// The dialler may take the connection for a route until it is told.
+// TestMeshWrongPassword dials a peer with a wrong or missing password. The dialler may list the route until
+// the refusal arrives.
 func TestMeshWrongPassword(t *testing.T) {
 	for _, credentials := range []string{"router:wr0ng@", ""} {
 		forKinds(t, []string{"ss", "sn", "ns", "nn"}, func(t *testing.T, kinds string) {
 			t.Run(credentials, func(t *testing.T) {
 				m := newMesh(t, mesh.Options{Kinds: kinds, Topology: mesh.Alone, User: "router", Password: "s3cret"})
-				careful, careless := m.Nodes[0], m.Nodes[1]
-				careless.Routes = []string{"nats://" + credentials + careful.ClusterAddr()}
-				// It asks for no password itself, as it would give that one.
-				careless.Flags = []string{"-cluster", "nats://" + careless.ClusterAddr()}
+				acceptor, dialler := m.Nodes[0], m.Nodes[1]
+				dialler.Routes = []string{"nats://" + credentials + acceptor.ClusterAddr()}
+				// Remove the dialler's own cluster password, which it would otherwise send.
+				dialler.Flags = []string{"-cluster", "nats://" + dialler.ClusterAddr()}
 				began := time.Now()
 				must(t, m.Start())
 				for _, n := range m.Nodes {
 					awaitTrue(t, "the refusal to appear in the log of "+n.String(), func() bool {
-						wantPeers(t, careful, 0)
+						wantPeers(t, acceptor, 0)
 						return t.Failed() || refusals(n) > 0
 					})
 				}
 				switch kinds {
 				case "sn":
-					awaitSlowRefusals(t, careless, began)
-					wantPeers(t, careful, 0)
+					awaitSlowRefusals(t, dialler, began)
+					wantPeers(t, acceptor, 0)
 				default:
-					must(t, mesh.Poll(meshPatience, func() error {
-						peers, err := careless.Peers()
+					must(t, mesh.Poll(meshTimeout, func() error {
+						peers, err := dialler.Peers()
 						if err == nil && len(peers) > 0 {
-							err = errUnsettled
+							err = errNotYet
 						}
 						return err
 					}))
@@ -175,7 +174,7 @@ func TestMeshWrongPassword(t *testing.T) {
 	}
 }
 
-// refusals is how often a node says that a route was refused.
+// refusals counts the refused routes in a node's log.
 func refusals(n *mesh.Node) (count int) {
 	text := strings.ToLower(n.RunLog())
 	for _, reason := range []string{"authorization violation", "authentication", "duplicate server name"} {
@@ -184,18 +183,18 @@ func refusals(n *mesh.Node) (count int) {
 	return count
 }
 
-// awaitSlowRefusals watches a nats-server that shoal refuses, again and again. It dials at once when it has
-// lost a route to a server without a pool, so that hardly a moment is left without one, and it must not do
-// so thousands of times a second, as it would if it were told at once each time.
+// awaitSlowRefusals checks that shoal delays repeated refusals of a nats-server. nats-server redials a peer
+// without a pool immediately, so it almost always lists a route. Without the delay it would dial thousands of
+// times per second.
 func awaitSlowRefusals(t *testing.T, n *mesh.Node, began time.Time) {
 	t.Helper()
-	awaitTrue(t, "more refusals than are told at once", func() bool { return refusals(n) > 30 })
+	awaitTrue(t, "enough refusals to trigger the delay", func() bool { return refusals(n) > 30 })
 	if count, passed := refusals(n), time.Since(began); float64(count) > 50+200*passed.Seconds() {
 		t.Errorf("%d refusals in %v", count, passed)
 	}
 }
 
-// TestMeshSameName has a nats-server dial a node that has the same name.
+// TestMeshSameName checks that a node refuses a nats-server with the same server name.
 func TestMeshSameName(t *testing.T) {
 	forKinds(t, []string{"sn"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, Topology: mesh.Seed})
@@ -207,7 +206,7 @@ func TestMeshSameName(t *testing.T) {
 	})
 }
 
-// TestMeshSelf starts a node that has itself in its routes, under several names, and nobody else.
+// TestMeshSelf starts a node whose only routes point to itself, under several host names.
 func TestMeshSelf(t *testing.T) {
 	forKinds(t, []string{"s", "n"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds})
@@ -218,7 +217,7 @@ func TestMeshSelf(t *testing.T) {
 		if took := time.Since(began); took > 4*time.Second {
 			t.Errorf("the start took %v", took)
 		}
-		for began = time.Now(); time.Since(began) < quiet; {
+		for began = time.Now(); time.Since(began) < quietPeriod; {
 			wantPeers(t, n, 0)
 			if t.Failed() {
 				return
@@ -227,13 +226,13 @@ func TestMeshSelf(t *testing.T) {
 		}
 		const created = "connection created"
 		before := strings.Count(n.RunLog(), created)
-		for began = time.Now(); time.Since(began) < quiet; <-time.After(10 * time.Millisecond) {
+		for began = time.Now(); time.Since(began) < quietPeriod; <-time.After(10 * time.Millisecond) {
 			wantPeers(t, n, 0)
 		}
 		if after := strings.Count(n.RunLog(), created); after != before && isShoal(n) {
 			t.Errorf("the node goes on dialling itself: %d connections, %d a moment before", after, before)
 		}
-		// It is as good a node as any.
+		// The node still serves clients.
 		nc := connectNode(t, n)
 		if err := wantNoResponders(nc, "nobody"); err != nil {
 			t.Error(err)
@@ -241,57 +240,57 @@ func TestMeshSelf(t *testing.T) {
 	})
 }
 
-// TestMeshUnreachable has a node say which of its routes it cannot reach, in the words that the
-// documentation of nats-server quotes, and reach it when it is there.
+// TestMeshUnreachable checks that a node logs an unreachable route with the text that the nats-server
+// documentation quotes, and connects once the peer starts.
 func TestMeshUnreachable(t *testing.T) {
 	forKinds(t, []string{"sn", "ss", "ns", "nn"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds})
 		must(t, m.Nodes[0].Start())
-		complaint := regexp.MustCompile(`\[ERR\] Error trying to connect to route.*: dial tcp ` +
+		dialError := regexp.MustCompile(`\[ERR\] Error trying to connect to route.*: dial tcp ` +
 			regexp.QuoteMeta(m.Nodes[1].ClusterAddr()) + `: connect: connection refused`)
-		awaitTrue(t, "the complaint", func() bool { return complaint.MatchString(m.Nodes[0].RunLog()) })
+		awaitTrue(t, "the dial error", func() bool { return dialError.MatchString(m.Nodes[0].RunLog()) })
 		must(t, m.Nodes[1].Start())
 		awaitMesh(t, m)
 	})
 }
 
-// TestMeshNoAdvertise has one of three nodes keep its clients' addresses, and those of others, to
-// itself.
+// TestMeshNoAdvertise sets --no_advertise on one of three nodes. That node must advertise neither its own
+// client address nor those of its peers.
 func TestMeshNoAdvertise(t *testing.T) {
 	forKinds(t, []string{"sns", "nsn", "sss", "nnn"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds})
-		shy := m.Nodes[0]
-		shy.Flags = []string{"--no_advertise"}
-		if shy.Kind.Name == broker.Oracle.Name {
-			shy.Flags = []string{"--no_advertise=true"}
+		hidden := m.Nodes[0]
+		hidden.Flags = []string{"--no_advertise"}
+		if hidden.Kind.Name == broker.Oracle.Name {
+			hidden.Flags = []string{"--no_advertise=true"}
 		}
 		must(t, m.Start())
 		awaitMesh(t, m)
 		for _, n := range m.Nodes[1:] {
-			if err := watch(t, n).Await(meshPatience, mesh.Addresses(m.Nodes[1:])); err != nil {
+			if err := watch(t, n).Await(meshTimeout, mesh.Addresses(m.Nodes[1:])); err != nil {
 				t.Errorf("%s: %v", n, err)
 			}
 		}
-		if err := watch(t, shy).Await(meshPatience, nil); err != nil {
-			t.Errorf("%s: %v", shy, err)
+		if err := watch(t, hidden).Await(meshTimeout, nil); err != nil {
+			t.Errorf("%s: %v", hidden, err)
 		}
 	})
 }
 
-// TestMeshAdvertise has nodes tell other addresses than they listen on.
+// TestMeshAdvertise advertises client addresses that differ from the listen addresses.
 func TestMeshAdvertise(t *testing.T) {
 	forKinds(t, []string{"sns", "nsn", "sss", "nnn"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, Topology: mesh.Seed})
 		var want []string
 		for i, n := range m.Nodes {
-			// The route address is right, so that the last two find each other by it.
+			// The route address is real, because the last two nodes use it to find each other.
 			n.Flags = []string{"--client_advertise", fmt.Sprintf("10.9.8.%d:4222", i), "--cluster_advertise", n.ClusterAddr()}
 			want = append(want, fmt.Sprintf("10.9.8.%d:4222", i))
 		}
 		must(t, m.Start())
 		awaitMesh(t, m)
 		for _, n := range m.Nodes {
-			if err := watch(t, n).Await(meshPatience, want); err != nil {
+			if err := watch(t, n).Await(meshTimeout, want); err != nil {
 				t.Errorf("%s: %v", n, err)
 			}
 		}

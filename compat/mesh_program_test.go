@@ -15,11 +15,10 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// soon is how long an answer may take that normally is there within a millisecond.
-const soon = time.Second
+// replyTimeout limits the wait for a response that normally arrives within a millisecond.
+const replyTimeout = time.Second
 
-// TestMesh runs the same program with clients on all nodes of meshes of all sorts, and again after
-// one node was killed and started again.
+// TestMesh runs meshProgram on many kinds of mesh, before and after one node is killed and restarted.
 func TestMesh(t *testing.T) {
 	for _, test := range []struct {
 		kinds    string
@@ -47,7 +46,7 @@ func TestMesh(t *testing.T) {
 			victim := m.Nodes[test.victim]
 			must(t, victim.Kill())
 			if victim == m.Nodes[0] && test.kinds == "snn" {
-				// The others know nobody else: they have to stay together.
+				// The seed was the only configured route, but the other nodes must stay connected.
 				t.Run("without the seed", func(t *testing.T) { meshProgram(t, m) })
 			}
 			must(t, victim.Start())
@@ -57,12 +56,12 @@ func TestMesh(t *testing.T) {
 	}
 }
 
-// TestMeshGrowsFromStranger lets a node join that knows one node of the other kind only, and
-// nobody knows the newcomer.
-func TestMeshGrowsFromStranger(t *testing.T) {
+// TestMeshJoinsThroughOtherKind adds a node whose only route points to a server of the other kind. No server
+// has a configured route to the new node.
+func TestMeshJoinsThroughOtherKind(t *testing.T) {
 	for _, test := range []struct {
 		kinds string
-		seed  int // what the last node knows
+		seed  int // index of the last node's seed
 	}{
 		{"nnsn", 2}, {"ssns", 2}, {"ssn", 0}, {"nns", 0}, {"nsnsn", 1},
 	} {
@@ -95,7 +94,7 @@ func TestMeshGrowsFromStranger(t *testing.T) {
 	}
 }
 
-// meshProgram does with a complete mesh what applications do.
+// meshProgram runs typical application traffic on a complete mesh.
 func meshProgram(t *testing.T, m *mesh.Mesh) {
 	for _, step := range []struct {
 		name string
@@ -106,7 +105,7 @@ func meshProgram(t *testing.T, m *mesh.Mesh) {
 		{"queue group", meshQueue},
 		{"requests", meshRequests},
 		{"no responders", meshNoResponders},
-		{"interest goes", meshInterestGoes},
+		{"interest removal", meshInterestRemoval},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.run(t, m) }) {
 			return
@@ -114,17 +113,17 @@ func meshProgram(t *testing.T, m *mesh.Mesh) {
 	}
 }
 
-// meshAddresses has clients learn the addresses of all nodes.
+// meshAddresses checks that clients learn the addresses of all nodes.
 func meshAddresses(t *testing.T, m *mesh.Mesh) {
 	for _, n := range m.Running() {
-		if err := watch(t, n).Await(meshPatience, mesh.Addresses(m.Running())); err != nil {
+		if err := watch(t, n).Await(meshTimeout, mesh.Addresses(m.Running())); err != nil {
 			t.Errorf("%s: %v", n, err)
 		}
 	}
 }
 
-// meshPublish publishes messages with headers on each node, which have to reach a subscriber on
-// each node once.
+// meshPublish publishes messages with headers on every node. A subscriber on every node must receive each
+// exactly once.
 func meshPublish(t *testing.T, m *mesh.Mesh) {
 	const messages = 200
 	nodes := m.Running()
@@ -157,8 +156,8 @@ func meshPublish(t *testing.T, m *mesh.Mesh) {
 	}
 }
 
-// meshQueue has a queue group with a member on each node, and one more, work on messages that are
-// published on all nodes.
+// meshQueue publishes on all nodes to a queue group with two members on the first node and one on every other
+// node.
 func meshQueue(t *testing.T, m *mesh.Mesh) {
 	const messages = 1000
 	nodes := m.Running()
@@ -184,12 +183,12 @@ func meshQueue(t *testing.T, m *mesh.Mesh) {
 	fair := int64(messages * len(nodes) / len(members))
 	for i := range shares {
 		if share := shares[i].Load(); share < fair/2 || share > fair*2 {
-			t.Errorf("member %d got %d messages, a fair share being %d", i, share, fair)
+			t.Errorf("member %d got %d messages, want about %d", i, share, fair)
 		}
 	}
 }
 
-// meshRequests has a client of each node ask a responder on each node.
+// meshRequests sends a request from every node to a responder on every node.
 func meshRequests(t *testing.T, m *mesh.Mesh) {
 	nodes := m.Running()
 	clients := connectNodes(t, nodes)
@@ -211,7 +210,7 @@ func meshRequests(t *testing.T, m *mesh.Mesh) {
 			question := fmt.Sprintf("from %d to %d", i, j)
 			answer, err := nc.RequestMsg(&nats.Msg{
 				Subject: fmt.Sprintf("ask.%d", j), Header: nats.Header{"Question": {question}}, Data: []byte(question),
-			}, stall)
+			}, stallTimeout)
 			switch {
 			case err != nil:
 				t.Errorf("%s: %v", question, err)
@@ -222,20 +221,20 @@ func meshRequests(t *testing.T, m *mesh.Mesh) {
 	}
 }
 
-// meshNoResponders asks where nobody is.
+// meshNoResponders sends requests to a subject without subscribers.
 func meshNoResponders(t *testing.T, m *mesh.Mesh) {
 	for _, n := range m.Running() {
 		nc := connectNode(t, n)
 		began := time.Now()
-		_, err := nc.Request("nobody.home", nil, stall)
-		if took := time.Since(began); !errors.Is(err, nats.ErrNoResponders) || took > soon {
-			t.Errorf("%s: a request that nobody answers led to %v after %v", n, err, took)
+		_, err := nc.Request("nobody.home", nil, stallTimeout)
+		if took := time.Since(began); !errors.Is(err, nats.ErrNoResponders) || took > replyTimeout {
+			t.Errorf("%s: a request without responders returned %v after %v", n, err, took)
 		}
 	}
 }
 
-// meshInterestGoes takes the only responder away, once by unsubscribing and once by disconnecting.
-func meshInterestGoes(t *testing.T, m *mesh.Mesh) {
+// meshInterestRemoval removes the only responder, once by unsubscribing and once by disconnecting.
+func meshInterestRemoval(t *testing.T, m *mesh.Mesh) {
 	nodes := m.Running()
 	clients := connectNodes(t, nodes)
 	for i, n := range nodes {
@@ -254,13 +253,13 @@ func meshInterestGoes(t *testing.T, m *mesh.Mesh) {
 			must(t, err)
 			settle(t, m, responder)
 			for j, nc := range clients {
-				if _, err := nc.Request(subject, nil, stall); err != nil {
+				if _, err := nc.Request(subject, nil, stallTimeout); err != nil {
 					t.Errorf("%s asks %s: %v", nodes[j], n, err)
 				}
 			}
 			must(t, leave.do(responder, sub))
 			for j, nc := range clients {
-				err := mesh.Poll(stall, func() error { return wantNoResponders(nc, subject) })
+				err := mesh.Poll(stallTimeout, func() error { return wantNoResponders(nc, subject) })
 				if err != nil {
 					t.Errorf("%s asks %s, whose responder %s: %v", nodes[j], n, leave.how, err)
 				}
@@ -269,9 +268,9 @@ func meshInterestGoes(t *testing.T, m *mesh.Mesh) {
 	}
 }
 
-// wantNoResponders reports an error unless a request is turned down at once.
+// wantNoResponders returns an error unless a request promptly gets a no-responders status.
 func wantNoResponders(nc *nats.Conn, subject string) error {
-	if _, err := nc.Request(subject, nil, soon/10); !errors.Is(err, nats.ErrNoResponders) {
+	if _, err := nc.Request(subject, nil, replyTimeout/10); !errors.Is(err, nats.ErrNoResponders) {
 		return fmt.Errorf("a request to %s led to %v instead of no responders", subject, err)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshQueueRun has a group with members on all nodes work on a hundred thousand messages.
+// TestMeshQueueRun sends 100,000 messages to a queue group with members on all nodes.
 func TestMeshQueueRun(t *testing.T) {
 	forKinds(t, []string{"nsns", "snnn", "ssss"}, func(t *testing.T, kinds string) {
 		messages := 100_000
@@ -39,7 +39,7 @@ func TestMeshQueueRun(t *testing.T) {
 						return
 					}
 				}
-				if err := nc.FlushTimeout(meshPatience); err != nil {
+				if err := nc.FlushTimeout(meshTimeout); err != nil {
 					t.Error(err)
 				}
 			})
@@ -53,14 +53,14 @@ func TestMeshQueueRun(t *testing.T) {
 		fair := int64(messages / len(members))
 		for i := range shares {
 			if share := shares[i].Load(); share < fair/2 || share > fair*2 {
-				t.Errorf("a member on %s got %d messages, a fair share being %d", m.Nodes[i%len(m.Nodes)], share, fair)
+				t.Errorf("a member on %s got %d messages, want about %d", m.Nodes[i%len(m.Nodes)], share, fair)
 			}
 		}
 	})
 }
 
-// TestMeshQueueChurn has members of a group come and go on all nodes while one stays. None of the
-// messages may get lost on the way to a member that has left, nor be worked on twice.
+// TestMeshQueueChurn adds and removes queue members on all nodes while one member stays. No message may be
+// duplicated, or lost on its way to a member that has left.
 func TestMeshQueueChurn(t *testing.T) {
 	forKinds(t, []string{"nsns", "ssss", "nnsn"}, func(t *testing.T, kinds string) {
 		messages := 40_000
@@ -87,7 +87,7 @@ func TestMeshQueueChurn(t *testing.T) {
 							return
 						default:
 						}
-						if err := visit(guest, tasks); err != nil {
+						if err := joinAndDrain(guest, tasks); err != nil {
 							t.Errorf("a guest of %s: %v", n, err)
 							return
 						}
@@ -127,14 +127,14 @@ func TestMeshQueueChurn(t *testing.T) {
 	})
 }
 
-// visit joins the group, works on a few messages and drains.
-func visit(nc *nats.Conn, tasks *tally) error {
-	some := make(chan struct{}, 1)
+// joinAndDrain joins the queue group, handles a few messages and drains the subscription.
+func joinAndDrain(nc *nats.Conn, tasks *tally) error {
+	enough := make(chan struct{}, 1)
 	var worked atomic.Int64
 	sub, err := nc.QueueSubscribe("task.*", "group", func(m *nats.Msg) {
 		tasks.add(m)
 		if worked.Add(1) == 3 {
-			some <- struct{}{}
+			enough <- struct{}{}
 		}
 	})
 	if err != nil {
@@ -143,8 +143,8 @@ func visit(nc *nats.Conn, tasks *tally) error {
 	left := make(chan struct{})
 	sub.SetClosedHandler(func(string) { close(left) })
 	select {
-	case <-some:
-	case <-time.After(20 * time.Millisecond): // the group may be busy elsewhere
+	case <-enough:
+	case <-time.After(20 * time.Millisecond): // other members may get all the messages
 	}
 	if err := sub.Drain(); err != nil {
 		return err
@@ -152,7 +152,7 @@ func visit(nc *nats.Conn, tasks *tally) error {
 	select {
 	case <-left:
 		return nil
-	case <-time.After(meshPatience):
-		return errUnsettled
+	case <-time.After(meshTimeout):
+		return errNotYet
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshReplace replaces the nodes of a mesh, one by one, by nodes of another kind and back
-// while clients of the other nodes go on with their work. They must not notice.
+// TestMeshReplace replaces the nodes of a mesh one by one with another kind of server, and then back. Clients
+// of the other nodes must not be affected.
 func TestMeshReplace(t *testing.T) {
 	for _, test := range []struct{ from, to string }{{"nnn", "sss"}, {"sss", "sss"}, {"nnn", "nnn"}} {
 		if *onlyKinds != "" && *onlyKinds != test.from {
@@ -25,7 +25,7 @@ func TestMeshReplace(t *testing.T) {
 			for _, kinds := range []string{test.to, test.from} {
 				for i, letter := range kinds {
 					n := m.Nodes[i]
-					work := startWork(t, m, m.Except(n))
+					work := startWorkload(t, m, m.Except(n))
 					work.awaitMore(t)
 					must(t, n.Term())
 					n.Kind, _ = m.Kind(letter)
@@ -39,47 +39,47 @@ func TestMeshReplace(t *testing.T) {
 	}
 }
 
-// work is what clients do all the time.
-type work struct {
+// workload is continuous background traffic.
+type workload struct {
 	clients []*nats.Conn
 	done    chan struct{}
 	running sync.WaitGroup
 
-	sent    []atomic.Int64
-	tallies [][]*tally // of a subscriber, by publisher
-	asked   []atomic.Int64
+	sent     []atomic.Int64
+	tallies  [][]*tally // indexed by subscriber, then publisher
+	requests []atomic.Int64
 }
 
-// workLimit is the number of messages of a publisher, which never takes that long.
-const workLimit = 200_000
+// maxWorkloadMessages limits the messages per publisher. No test runs long enough to reach it.
+const maxWorkloadMessages = 200_000
 
-// startWork has clients on each of the nodes publish a thousand messages a second, receive those
-// of all, and ask and answer questions. The nodes have to be those that will not be restarted.
-func startWork(t *testing.T, m *mesh.Mesh, nodes []*mesh.Node) *work {
+// startWorkload starts clients on each node. They publish 1,000 messages per second, subscribe to all
+// publishers, and send and answer requests. The nodes must not be restarted while it runs.
+func startWorkload(t *testing.T, m *mesh.Mesh, nodes []*mesh.Node) *workload {
 	t.Helper()
-	w := &work{done: make(chan struct{}), sent: make([]atomic.Int64, len(nodes)), asked: make([]atomic.Int64, len(nodes))}
+	w := &workload{done: make(chan struct{}), sent: make([]atomic.Int64, len(nodes)), requests: make([]atomic.Int64, len(nodes))}
 	for _, n := range nodes {
-		receiver, answerer := connectNode(t, n), connectNode(t, n)
-		w.clients = append(w.clients, receiver, answerer)
+		receiver, responder := connectNode(t, n), connectNode(t, n)
+		w.clients = append(w.clients, receiver, responder)
 		var tallies []*tally
 		for j, other := range nodes {
-			c := newTally(workLimit, "what %s got from %s", n, other)
+			c := newTally(maxWorkloadMessages, "messages to %s from %s", n, other)
 			tallies = append(tallies, c)
 			_, err := receiver.Subscribe(fmt.Sprintf("work.%d.*", j), c.add)
 			must(t, err)
 		}
 		w.tallies = append(w.tallies, tallies)
-		_, err := answerer.QueueSubscribe("question", "answers", func(question *nats.Msg) { _ = question.Respond(question.Data) })
+		_, err := responder.QueueSubscribe("question", "answers", func(question *nats.Msg) { _ = question.Respond(question.Data) })
 		must(t, err)
 	}
 	settle(t, m, w.clients...)
 	for i, n := range nodes {
-		publisher, asker := connectNode(t, n), connectNode(t, n)
-		w.clients = append(w.clients, publisher, asker)
+		publisher, requester := connectNode(t, n), connectNode(t, n)
+		w.clients = append(w.clients, publisher, requester)
 		w.running.Go(func() {
 			tick := time.NewTicker(5 * time.Millisecond)
 			defer tick.Stop()
-			for j := 0; j < workLimit; j++ {
+			for j := 0; j < maxWorkloadMessages; j++ {
 				if err := publisher.Publish(fmt.Sprintf("work.%d.%d", i, j%7), number(j)); err != nil {
 					t.Errorf("publish on %s: %v", n, err)
 					return
@@ -99,11 +99,11 @@ func startWork(t *testing.T, m *mesh.Mesh, nodes []*mesh.Node) *work {
 			tick := time.NewTicker(5 * time.Millisecond)
 			defer tick.Stop()
 			for {
-				if _, err := asker.Request("question", nil, stall); err != nil {
-					t.Errorf("question %d of a client of %s: %v", w.asked[i].Load(), n, err)
+				if _, err := requester.Request("question", nil, stallTimeout); err != nil {
+					t.Errorf("request %d from a client of %s: %v", w.requests[i].Load(), n, err)
 					return
 				}
-				w.asked[i].Add(1)
+				w.requests[i].Add(1)
 				select {
 				case <-w.done:
 					return
@@ -116,7 +116,7 @@ func startWork(t *testing.T, m *mesh.Mesh, nodes []*mesh.Node) *work {
 }
 
 // awaitMore waits until each node has published some more messages.
-func (w *work) awaitMore(t *testing.T) {
+func (w *workload) awaitMore(t *testing.T) {
 	t.Helper()
 	for i := range w.sent {
 		before := w.sent[i].Load()
@@ -124,9 +124,9 @@ func (w *work) awaitMore(t *testing.T) {
 	}
 }
 
-// stop ends the work, and checks that each subscriber got everything once and that all questions
-// were answered.
-func (w *work) stop(t *testing.T, m *mesh.Mesh) {
+// stop ends the traffic and checks that each subscriber received every message exactly once. A failed request
+// has already failed the test.
+func (w *workload) stop(t *testing.T, m *mesh.Mesh) {
 	t.Helper()
 	close(w.done)
 	w.running.Wait()
@@ -143,16 +143,16 @@ func (w *work) stop(t *testing.T, m *mesh.Mesh) {
 		}
 	}
 	for i := range w.sent {
-		t.Logf("%d messages and %d questions", w.sent[i].Load(), w.asked[i].Load())
+		t.Logf("%d messages and %d requests", w.sent[i].Load(), w.requests[i].Load())
 	}
 	for _, nc := range w.clients {
 		nc.Close()
 	}
 }
 
-// TestMeshFirstPublish starts a node again and again and publishes on it as soon as it accepts a
-// client. Only shoal sees to it that a message published then reaches subscribers elsewhere: it
-// accepts nobody before it knows them.
+// TestMeshFirstPublish restarts a node repeatedly and publishes as soon as it accepts a client. Only shoal
+// guarantees delivery to remote subscribers, because it accepts clients only after it has learned their
+// interest.
 func TestMeshFirstPublish(t *testing.T) {
 	for _, test := range []struct {
 		kinds  string
@@ -188,7 +188,7 @@ func TestMeshFirstPublish(t *testing.T) {
 				case isShoal(victim):
 					c.check(t, rounds)
 				default:
-					t.Logf("%s: %d of %d", c.what, c.total.Load(), rounds)
+					t.Logf("%s: %d of %d", c.name, c.total.Load(), rounds)
 				}
 			}
 		})
@@ -200,12 +200,12 @@ func publishFirst(t *testing.T, n *mesh.Node, i int) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	deadline := time.After(meshPatience)
+	deadline := time.After(meshTimeout)
 	for {
 		nc, err := n.Connect(nats.NoReconnect())
 		if err == nil {
 			must(t, nc.Publish("first", number(i)))
-			must(t, nc.FlushTimeout(meshPatience))
+			must(t, nc.FlushTimeout(meshTimeout))
 			nc.Close()
 			return
 		}

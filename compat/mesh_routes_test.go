@@ -10,9 +10,8 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshSimultaneousDial starts two nodes that know each other at the same moment, again and
-// again. However many connections they make, they settle on one, or on one pool of them if both
-// are nats-server, and stay with it.
+// TestMeshSimultaneousDial repeatedly starts two nodes that dial each other at the same time. They must
+// settle on one stable route, or on one pool if both are nats-servers.
 func TestMeshSimultaneousDial(t *testing.T) {
 	const rounds = 10
 	for _, kinds := range []string{"sn", "ss", "nn"} {
@@ -34,7 +33,7 @@ func TestMeshSimultaneousDial(t *testing.T) {
 					if a, b := len(settled["node0"]), len(settled["node1"]); a != b {
 						t.Errorf("one side has %d connections and the other %d", a, b)
 					}
-					if err := m.AwaitInterest(meshPatience); err != nil {
+					if err := m.AwaitInterest(meshTimeout); err != nil {
 						t.Error(err)
 					}
 				})
@@ -43,12 +42,11 @@ func TestMeshSimultaneousDial(t *testing.T) {
 	}
 }
 
-// quiet is for how long routes must stay the same: longer than the time after which nats-server
-// dials again.
-const quiet = 1500 * time.Millisecond
+// quietPeriod is how long routes must stay unchanged. It is longer than nats-server's redial interval.
+const quietPeriod = 1500 * time.Millisecond
 
-// awaitQuiet waits until no connection between nodes has come or gone for a while, and returns the
-// connections' numbers in each node. It fails the test if that never happens.
+// awaitQuiet waits until the routes have not changed for quietPeriod, and returns the route IDs of each node.
+// It fails the test on a timeout.
 func awaitQuiet(t *testing.T, m *mesh.Mesh) map[string][]string {
 	t.Helper()
 	connections := func() map[string][]string {
@@ -67,11 +65,11 @@ func awaitQuiet(t *testing.T, m *mesh.Mesh) map[string][]string {
 	}
 	same := func(a, b map[string][]string) bool { return maps.EqualFunc(a, b, slices.Equal) }
 	last, since := connections(), time.Now()
-	awaitTrue(t, "the end of changes of routes", func() bool {
+	awaitTrue(t, "stable routes", func() bool {
 		if now := connections(); !same(last, now) {
 			last, since = now, time.Now()
 		}
-		return time.Since(since) > quiet
+		return time.Since(since) > quietPeriod
 	})
 	return last
 }
@@ -83,15 +81,15 @@ func TestMeshLarge(t *testing.T) {
 		began := time.Now()
 		must(t, m.Start())
 		ready := time.Since(began)
-		if err := m.AwaitRoutes(meshPatience); err != nil {
+		if err := m.AwaitRoutes(meshTimeout); err != nil {
 			t.Fatal(err)
 		}
 		meshed := time.Since(began)
-		must(t, m.AwaitInterest(meshPatience))
+		must(t, m.AwaitInterest(meshTimeout))
 		t.Logf("all accepted clients after %v, the mesh was complete after %v, and all interest known after %v",
 			ready, meshed, time.Since(began))
 		for _, n := range m.Nodes {
-			if err := watch(t, n).Await(meshPatience, mesh.Addresses(m.Nodes)); err != nil {
+			if err := watch(t, n).Await(meshTimeout, mesh.Addresses(m.Nodes)); err != nil {
 				t.Errorf("%s: %v", n, err)
 			}
 			v, err := n.Varz()

@@ -10,7 +10,7 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// streamsConfig has an account with streams, and one that imports what they push.
+// streamsConfig defines a JetStream account and an account that imports its push subjects.
 const streamsConfig = `
 accounts {
   A { jetstream: enabled, users: [ { user: a, password: a } ], exports: [ { stream: "push.>" } ] }
@@ -22,9 +22,9 @@ accounts {
 no_auth_user: a
 `
 
-// TestMeshStreams has streams on nats-servers push their messages to clients of a peer, with both forms of the reply
-// subject, and with names that contain what separates its parts. Clients see the subject under which a message was
-// published, and what they acknowledge arrives.
+// TestMeshStreams pushes JetStream messages from nats-servers to the clients of a peer. It covers both reply
+// subject formats, and names that contain the separator "@". Clients must see the original subject, and their
+// acknowledgements must arrive.
 func TestMeshStreams(t *testing.T) {
 	for name, config := range map[string]string{
 		"short replies": "",
@@ -54,17 +54,17 @@ func TestMeshStreams(t *testing.T) {
 	}
 }
 
-// pushThrough has a stream push messages to a client of the last node, who acknowledges them, and then to one of
-// another account. There is only one client at a time: to a second one a nats-server may show the subject of the
-// import, whichever of the two it belongs to.
+// pushThrough pushes a stream to two clients of the last node: one in the stream's account, which
+// acknowledges, and one in the importing account. They connect one at a time, because nats-server may show
+// the import's subject to the second client in either account.
 func pushThrough(t *testing.T, m *mesh.Mesh, stream, consumer string) {
 	t.Helper()
 	const messages = 3
-	js, err := connectNode(t, m.Nodes[0]).JetStream(nats.MaxWait(meshPatience))
+	js, err := connectNode(t, m.Nodes[0]).JetStream(nats.MaxWait(meshTimeout))
 	must(t, err)
 	config := &nats.StreamConfig{Name: stream, Subjects: []string{"ev." + stream + ".>"}, Storage: nats.MemoryStorage}
 	awaitTrue(t, "there are streams", func() bool {
-		_, err := js.AddStream(config, nats.MaxWait(time.Second)) // nobody answers before there is a leader
+		_, err := js.AddStream(config, nats.MaxWait(time.Second)) // times out until a leader is elected
 		return err == nil
 	})
 	defer func() { must(t, js.DeleteStream(stream)) }()
@@ -73,11 +73,11 @@ func pushThrough(t *testing.T, m *mesh.Mesh, stream, consumer string) {
 		must(t, err)
 	}
 	target := fmt.Sprintf("push.%s.%s", stream, consumer)
-	subscribe(t, connectNode(t, m.Nodes[0]), target) // for an import alone nothing is pushed
+	subscribe(t, connectNode(t, m.Nodes[0]), target) // an import alone does not trigger delivery
 	for user, subject := range map[string]string{"a": target, "b": "imported.>"} {
 		receiver := connectNode(t, m.Nodes[len(m.Nodes)-1], nats.UserInfo(user, user))
 		sub := subscribe(t, receiver, subject)
-		must(t, m.AwaitInterest(meshPatience))
+		must(t, m.AwaitInterest(meshTimeout))
 		_, err = js.AddConsumer(stream, &nats.ConsumerConfig{Durable: consumer, DeliverSubject: target, AckPolicy: nats.AckExplicitPolicy})
 		must(t, err)
 		for i := range messages {
@@ -85,8 +85,8 @@ func pushThrough(t *testing.T, m *mesh.Mesh, stream, consumer string) {
 			if want := fmt.Sprintf("ev.%s.%d@x", stream, i); msg.Subject != want || string(msg.Data) != string(number(i)) {
 				t.Errorf("%s of %s: user %s got %q on %s with reply %s, want it on %s", consumer, stream, user, msg.Data, msg.Subject, msg.Reply, want)
 			}
-			if user == "a" { // the other account does not import where acknowledgements go
-				must(t, msg.AckSync(nats.AckWait(meshPatience)))
+			if user == "a" { // account B does not import the acknowledgement subjects
+				must(t, msg.AckSync(nats.AckWait(meshTimeout)))
 			}
 		}
 		receiver.Close()

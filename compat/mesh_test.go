@@ -18,11 +18,11 @@ import (
 
 var onlyKinds = flag.String("kinds", "", "test only meshes of these kinds of nodes, such as nns for two of nats-server and one of shoal")
 
-// meshPatience is how long to wait for what nodes do among themselves, which normally takes less
-// than a second, or two if nats-server has to dial again.
-const meshPatience = 30 * time.Second
+// meshTimeout limits the wait for a mesh to converge. That normally takes under a second, or two if
+// nats-server has to redial.
+const meshTimeout = 30 * time.Second
 
-// forKinds runs a test with meshes of several kinds, at the same time.
+// forKinds runs a parallel subtest for each kind of mesh.
 func forKinds(t *testing.T, all []string, test func(t *testing.T, kinds string)) {
 	for _, kinds := range all {
 		if *onlyKinds != "" && *onlyKinds != kinds {
@@ -38,7 +38,7 @@ func forKinds(t *testing.T, all []string, test func(t *testing.T, kinds string))
 // newMesh makes a mesh that is stopped at the end of the test. A test that fails shows the logs.
 func newMesh(t *testing.T, options mesh.Options) *mesh.Mesh {
 	t.Helper()
-	options.Shoal = subject()
+	options.Shoal = underTest()
 	m, err := mesh.New(options)
 	must(t, err)
 	t.Cleanup(func() {
@@ -64,12 +64,12 @@ func startMesh(t *testing.T, options mesh.Options) *mesh.Mesh {
 // awaitMesh waits until a mesh is complete.
 func awaitMesh(t *testing.T, m *mesh.Mesh) {
 	t.Helper()
-	if err := m.Await(meshPatience); err != nil {
+	if err := m.Await(meshTimeout); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// shorten drops the lines of a log that say least, and its beginning if it is very long.
+// shorten removes routine lines from a log, and keeps only the end of a long log.
 func shorten(log string) string {
 	const limit = 60_000
 	var out strings.Builder
@@ -107,20 +107,20 @@ func connectNodes(t *testing.T, nodes []*mesh.Node) []*nats.Conn {
 	return clients
 }
 
-// flushAll makes sure that the servers have dealt with what the clients have sent, and that the
-// clients have got what the servers had sent before.
+// flushAll waits until the servers have processed the clients' commands and the clients have read all earlier
+// output.
 func flushAll(t *testing.T, clients ...*nats.Conn) {
 	t.Helper()
 	for _, nc := range clients {
-		must(t, nc.FlushTimeout(meshPatience))
+		must(t, nc.FlushTimeout(meshTimeout))
 	}
 }
 
-// settle waits until everything that the clients have sent has arrived where it had to.
+// settle waits until the clients' messages and subscriptions have propagated through the mesh.
 func settle(t *testing.T, m *mesh.Mesh, clients ...*nats.Conn) {
 	t.Helper()
 	flushAll(t, clients...)
-	must(t, m.AwaitInterest(meshPatience))
+	must(t, m.AwaitInterest(meshTimeout))
 	flushAll(t, clients...)
 }
 
@@ -133,18 +133,18 @@ func watch(t *testing.T, n *mesh.Node) *mesh.Watcher {
 	return w
 }
 
-// stall is how long a tally waits for the next message before it takes the rest for lost.
-const stall = 10 * time.Second
+// stallTimeout is how long a tally waits for the next message before it considers the rest lost.
+const stallTimeout = 10 * time.Second
 
-// tally counts messages that are numbered from 0 on.
+// tally counts the deliveries of messages numbered from 0.
 type tally struct {
-	what   string
+	name   string
 	counts []atomic.Int32
 	total  atomic.Int64
 }
 
 func newTally(messages int, format string, args ...any) *tally {
-	return &tally{what: fmt.Sprintf(format, args...), counts: make([]atomic.Int32, messages)}
+	return &tally{name: fmt.Sprintf(format, args...), counts: make([]atomic.Int32, messages)}
 }
 
 // number is the payload of message number i.
@@ -161,10 +161,10 @@ func (c *tally) add(m *nats.Msg) {
 	}
 }
 
-// await waits until as many messages have come as there are, or no more come.
+// await waits until all messages have arrived or delivery stalls.
 func (c *tally) await() { c.awaitCount(len(c.counts)) }
 
-// awaitCount waits until that many messages have come, or no more come.
+// awaitCount waits until count messages have arrived or delivery stalls.
 func (c *tally) awaitCount(count int) {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -175,23 +175,23 @@ func (c *tally) awaitCount(count int) {
 			return
 		case now != last:
 			last, since = now, time.Now()
-		case time.Since(since) > stall:
+		case time.Since(since) > stallTimeout:
 			return
 		}
 	}
 }
 
-// check fails the test unless the first messages, all but those that were never sent, came once.
+// check fails the test unless messages 0 to sent-1 each arrived exactly once.
 func (c *tally) check(t *testing.T, sent int) {
 	t.Helper()
-	lost, doubled, example := 0, 0, -1
+	lost, duplicated, example := 0, 0, -1
 	for i := range c.counts[:sent] {
 		n := c.counts[i].Load()
 		switch {
 		case n == 0:
 			lost++
 		case n > 1:
-			doubled++
+			duplicated++
 		}
 		if n != 1 && example < 0 {
 			example = i
@@ -199,11 +199,11 @@ func (c *tally) check(t *testing.T, sent int) {
 	}
 	if example >= 0 {
 		t.Errorf("%s: of %d messages %d are lost and %d came more than once, such as number %d, %d times",
-			c.what, sent, lost, doubled, example, c.counts[example].Load())
+			c.name, sent, lost, duplicated, example, c.counts[example].Load())
 	}
 }
 
-// isShoal reports whether all nodes are shoal itself, and not something that stands for it.
+// isShoal reports whether all the nodes run shoal. With COMPAT_SELF set, none does.
 func isShoal(nodes ...*mesh.Node) bool {
 	for _, n := range nodes {
 		if n.Kind.Name != broker.Shoal.Name {
@@ -216,9 +216,9 @@ func isShoal(nodes ...*mesh.Node) bool {
 // awaitTrue polls until the condition holds.
 func awaitTrue(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	err := mesh.Poll(meshPatience, func() error {
+	err := mesh.Poll(meshTimeout, func() error {
 		if !condition() {
-			return errUnsettled
+			return errNotYet
 		}
 		return nil
 	})
@@ -227,5 +227,5 @@ func awaitTrue(t *testing.T, what string, condition func() bool) {
 	}
 }
 
-// errUnsettled is what polls report that wait for something in particular.
-var errUnsettled = errors.New("this has not happened")
+// errNotYet is the error of a poll whose condition is still false.
+var errNotYet = errors.New("the condition is still false")

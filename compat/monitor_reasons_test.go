@@ -12,7 +12,7 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// TestClosedReasons compares what both servers remember of clients that they have closed, or that have gone.
+// TestClosedReasons compares how both servers report closed connections in /connz.
 func TestClosedReasons(t *testing.T) {
 	t.Parallel()
 	const user = `"user":"u","pass":"p"`
@@ -45,7 +45,7 @@ authorization { user: u, password: p, timeout: 1 }
 		for i, e := range endings {
 			nc, err := net.Dial("tcp", server.Addr)
 			must(t, err)
-			must(t, nc.SetDeadline(time.Now().Add(patience)))
+			must(t, nc.SetDeadline(time.Now().Add(testTimeout)))
 			_, err = io.WriteString(nc, e.send)
 			must(t, err)
 			if e.name == "leaves" {
@@ -56,25 +56,25 @@ authorization { user: u, password: p, timeout: 1 }
 					text += string(b[:n])
 				}
 			} else {
-				_, _ = io.Copy(io.Discard, nc) // it may be reset
+				_, _ = io.Copy(io.Discard, nc) // the server may reset the connection
 			}
 			must(t, nc.Close())
 			notes = append(notes, e.name+": "+server.lastClosed(t, i+1))
 		}
 		return notes
 	}
-	want, got := remembered(broker.Oracle), remembered(subject())
+	want, got := remembered(broker.Oracle), remembered(underTest())
 	for i, note := range want {
 		if got[i] != note {
-			t.Errorf("%q, and nats-server remembers %q", got[i], note)
+			t.Errorf("got %q, nats-server reports %q", got[i], note)
 		}
 	}
 }
 
-// lastClosed waits until so many clients have gone, and tells what is remembered of the last one.
+// lastClosed waits until /connz lists total closed connections, and returns the last entry.
 func (m monitored) lastClosed(t *testing.T, total int) string {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
 		var z struct {
 			Total       int
 			Connections []struct {
@@ -85,7 +85,7 @@ func (m monitored) lastClosed(t *testing.T, total int) string {
 				IP            string
 			}
 		}
-		_, body := m.ask(t, "/connz?state=closed&sort=cid")
+		_, body := m.get(t, "/connz?state=closed&sort=cid")
 		must(t, json.Unmarshal(body, &z))
 		if z.Total == total {
 			return fmt.Sprintf("%+v", z.Connections[total-1])

@@ -16,7 +16,7 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// monitoredConfig is a server with accounts that share something, as one of a cluster.
+// monitoredConfig configures a cluster member with accounts, imports and exports.
 const monitoredConfig = `
 http: "127.0.0.1:-1"
 server_name: %s
@@ -38,26 +38,25 @@ accounts {
 }
 `
 
-// TestMonitoring compares the documents of both servers: they have the same fields, of the same types.
-// exempt are those that may be missing, or may be there in addition, for which docs/differences.md has the
-// reasons.
+// TestMonitoring checks that both servers' monitoring responses have the same fields and types. Exempt fields
+// may be missing or extra; docs/differences.md gives the reasons.
 func TestMonitoring(t *testing.T) {
 	t.Parallel()
-	oracle, shoal := startMonitored(t, broker.Oracle), startMonitored(t, subject())
+	oracle, shoal := startMonitored(t, broker.Oracle), startMonitored(t, underTest())
 	jetStream := []string{"feature_flags", "disk_io_wait_stats"}
 	for _, c := range []struct {
 		path   string
 		exempt []string
 	}{
-		// Both had time to send a message only if somebody was there.
+		// Some /varz fields depend on timing and earlier traffic.
 		{"/varz", append(jetStream, "shoal_version", "git_commit", "http_req_stats", "connect_urls", "cluster.pool_size",
-			"gateway.write_deadline", "leaf.write_deadline")}, // in nats-server, those of routes
+			"gateway.write_deadline", "leaf.write_deadline")}, // nats-server copies these from the cluster block
 		{"/connz", nil},
 		{"/connz?subs=1", nil},
 		{"/connz?subs=detail&auth=1", nil},
 		{"/connz?acc=A&auth=1&sort=msgs_to", nil},
 		{"/connz?state=closed&auth=1&sort=stop", nil},
-		{"/connz?state=any&limit=2&offset=1", []string{"connections"}}, // in another order
+		{"/connz?state=any&limit=2&offset=1", []string{"connections"}}, // the order differs
 		{"/connz?cid=99999", nil},
 		{"/routez", []string{"routes.shoal", "routes.synchronized"}},
 		{"/routez?subs=1", []string{"routes.shoal", "routes.synchronized"}},
@@ -93,16 +92,16 @@ func TestMonitoring(t *testing.T) {
 		}
 		for field, kind := range got {
 			if want[field] == "" {
-				t.Errorf("%s: %s (%s) is not in what nats-server answers", c.path, field, kind)
+				t.Errorf("%s: %s (%s) is not in the response of nats-server", c.path, field, kind)
 			}
 		}
 	}
 }
 
-// TestMonitoringRefusals compares what is answered to requests that are wrong.
+// TestMonitoringRefusals compares the responses to invalid requests.
 func TestMonitoringRefusals(t *testing.T) {
 	t.Parallel()
-	oracle, shoal := startMonitored(t, broker.Oracle), startMonitored(t, subject())
+	oracle, shoal := startMonitored(t, broker.Oracle), startMonitored(t, underTest())
 	for _, path := range []string{
 		"/connz?sort=speed", "/connz?sort=stop", "/connz?sort=reason&state=any", "/connz?limit=x", "/connz?offset=x",
 		"/connz?cid=x", "/connz?state=ajar", "/connz?auth=perhaps", "/connz?subs=perhaps", "/connz?limit=-1", "/connz?offset=-1",
@@ -110,8 +109,8 @@ func TestMonitoringRefusals(t *testing.T) {
 		"/accstatz?unused=perhaps", "/routez?subs=perhaps", "/healthz?stream=S", "/healthz?account=A&consumer=C",
 		"/healthz?details=perhaps", "/raftz", "/nothing", "/varz/",
 	} {
-		want, _ := oracle.ask(t, path)
-		got, body := shoal.ask(t, path)
+		want, _ := oracle.get(t, path)
+		got, body := shoal.get(t, path)
 		if got != want {
 			t.Errorf("%s: status %d, want %d: %s", path, got, want, body)
 		}
@@ -121,7 +120,7 @@ func TestMonitoringRefusals(t *testing.T) {
 	}
 }
 
-// monitored is a server of a cluster of two, with clients.
+// monitored is one server of a two-node cluster with clients.
 type monitored struct{ *broker.Server }
 
 func startMonitored(t *testing.T, kind broker.Kind) monitored {
@@ -157,25 +156,25 @@ func startMonitored(t *testing.T, kind broker.Kind) monitored {
 	gone.Close()
 	must(t, a.Publish("s.x", []byte("hello")))
 	must(t, a.Flush())
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(testTimeout)
 	for !m.settled(t) {
 		if time.Now().After(deadline) {
-			t.Fatalf("the cluster of %s did not come about:\n%s", kind.Name, m.Log())
+			t.Fatalf("the cluster of %s did not form:\n%s", kind.Name, m.Log())
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 	return m
 }
 
-// settled reports whether what is to be compared is there.
+// settled reports whether the route and the closed connection appear in monitoring.
 func (m monitored) settled(t *testing.T) bool {
 	routes := m.fields(t, "/routez?subs=1")
 	closed := m.fields(t, "/connz?state=closed")
 	return routes["routes.subscriptions_list"] != "" && routes["routes.rtt"] != "" && closed["connections.cid"] != ""
 }
 
-// ask returns the status and the body of the answer to a request.
-func (m monitored) ask(t *testing.T, path string) (int, []byte) {
+// get returns the status and body of a monitoring endpoint.
+func (m monitored) get(t *testing.T, path string) (int, []byte) {
 	t.Helper()
 	r, err := http.Get(m.Monitor + path)
 	must(t, err)
@@ -185,10 +184,10 @@ func (m monitored) ask(t *testing.T, path string) (int, []byte) {
 	return r.StatusCode, body
 }
 
-// fields returns the types of all fields of an answer, by their names.
+// fields returns the type of each field in a response, keyed by path.
 func (m monitored) fields(t *testing.T, path string) map[string]string {
 	t.Helper()
-	status, body := m.ask(t, path)
+	status, body := m.get(t, path)
 	if status != http.StatusOK {
 		t.Fatalf("%s: %s answers with status %d: %s", path, m.Kind.Name, status, body)
 	}
@@ -197,29 +196,29 @@ func (m monitored) fields(t *testing.T, path string) map[string]string {
 		t.Fatalf("%s: %v", path, err)
 	}
 	fields := make(map[string]string)
-	note(fields, "", v)
+	addFieldTypes(fields, "", v)
 	return fields
 }
 
-// namedByUsers are objects whose fields have names that are data.
-var namedByUsers = []string{"http_req_stats", "account_detail.mappings"}
+// dynamicObjects are the JSON objects whose keys are data rather than field names.
+var dynamicObjects = []string{"http_req_stats", "account_detail.mappings"}
 
-// note notes the types of v and what is in it. The elements of a list share one name.
-func note(fields map[string]string, name string, v any) {
+// addFieldTypes records the types of v and its descendants. All elements of a list share one path.
+func addFieldTypes(fields map[string]string, name string, v any) {
 	kind := fmt.Sprintf("%T", v)
 	switch v := v.(type) {
 	case map[string]any:
 		kind = "object"
 		for key, field := range v {
-			if slices.Contains(namedByUsers, name) {
+			if slices.Contains(dynamicObjects, name) {
 				key = "*"
 			}
-			note(fields, strings.TrimPrefix(name+"."+key, "."), field)
+			addFieldTypes(fields, strings.TrimPrefix(name+"."+key, "."), field)
 		}
 	case []any:
 		kind = "list"
 		for _, element := range v {
-			note(fields, name, element)
+			addFieldTypes(fields, name, element)
 		}
 	}
 	if name != "" {

@@ -18,8 +18,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// natsTool is the path of the tool of NATS, which the first call builds unless the environment names one.
-var natsTool = sync.OnceValues(func() (string, error) {
+// natsCLIPath returns the path of the nats CLI. The first call builds it, unless NATS_CLI_BIN is set.
+var natsCLIPath = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("NATS_CLI_BIN"); path != "" {
 		return path, nil
 	}
@@ -34,22 +34,22 @@ var natsTool = sync.OnceValues(func() (string, error) {
 	return path, nil
 })
 
-// tool runs the tool of NATS against one node.
-type tool struct {
+// natsCLI runs the nats CLI against one node.
+type natsCLI struct {
 	path, home, url string
 }
 
-func (c *tool) command(ctx context.Context, user string, args ...string) *exec.Cmd {
+func (c *natsCLI) command(ctx context.Context, user string, args ...string) *exec.Cmd {
 	login := []string{"--no-context", "--server", c.url, "--user", user, "--password", user, "--timeout", "10s"}
 	command := exec.CommandContext(ctx, c.path, append(login, args...)...)
 	command.Env = append(os.Environ(), "HOME="+c.home, "XDG_CONFIG_HOME="+c.home, "NO_COLOR=1")
 	return command
 }
 
-// run returns what the tool prints.
-func (c *tool) run(t *testing.T, user string, args ...string) string {
+// run runs a command and returns its output.
+func (c *natsCLI) run(t *testing.T, user string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	output, err := c.command(ctx, user, args...).CombinedOutput()
 	if err != nil {
@@ -58,30 +58,30 @@ func (c *tool) run(t *testing.T, user string, args ...string) string {
 	return string(output)
 }
 
-// printed is what a command that runs on has printed.
-type printed struct {
+// outputBuffer collects the output of a running command.
+type outputBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (p *printed) Write(b []byte) (int, error) {
+func (p *outputBuffer) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text.Write(b)
 }
 
-func (p *printed) String() string {
+func (p *outputBuffer) String() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text.String()
 }
 
-// start runs the tool until the end of the test.
-func (c *tool) start(t *testing.T, user string, args ...string) *printed {
+// start runs a command in the background until the test ends.
+func (c *natsCLI) start(t *testing.T, user string, args ...string) *outputBuffer {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	command := c.command(ctx, user, args...)
-	output := new(printed)
+	output := new(outputBuffer)
 	command.Stdout, command.Stderr = output, output
 	must(t, command.Start())
 	t.Cleanup(func() {
@@ -91,14 +91,14 @@ func (c *tool) start(t *testing.T, user string, args ...string) *printed {
 	return output
 }
 
-// TestNatsTool has the tool of NATS do the same with a cluster of nats-servers and one of shoal nodes. What it
-// prints as JSON has the same fields, and the rest makes sense.
+// TestNatsTool runs the same nats CLI commands against a nats-server cluster and a shoal cluster. JSON output
+// must have the same fields, and text output must match patterns.
 func TestNatsTool(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long to build")
 	}
 	t.Parallel()
-	path, err := natsTool()
+	path, err := natsCLIPath()
 	must(t, err)
 	if os.Getenv("NATS_CLI_BIN") == "" {
 		t.Cleanup(func() { os.RemoveAll(filepath.Dir(path)) })
@@ -108,7 +108,7 @@ func TestNatsTool(t *testing.T) {
 		for i, kinds := range []string{"nn", "ss"} {
 			t.Run(kinds, func(t *testing.T) {
 				t.Parallel()
-				shapes[i] = useTool(t, path, kinds)
+				shapes[i] = runCLICommands(t, path, kinds)
 			})
 		}
 	})
@@ -121,17 +121,16 @@ func TestNatsTool(t *testing.T) {
 		}
 		for field, kind := range got {
 			if want[field] == "" {
-				t.Errorf("nats %s: %s (%s) is not what it prints of nats-server", command, field, kind)
+				t.Errorf("nats %s: %s (%s) is not in the output for nats-server", command, field, kind)
 			}
 		}
 	}
 }
 
-// useTool uses the tool with a cluster, and returns the types of the fields that it prints as JSON, by
-// command.
-func useTool(t *testing.T, path, kinds string) map[string]map[string]string {
-	m := startObserved(t, kinds)
-	c := &tool{path, t.TempDir(), m.Nodes[0].URL()}
+// runCLICommands runs the commands against a cluster and returns the JSON field types for each command.
+func runCLICommands(t *testing.T, path, kinds string) map[string]map[string]string {
+	m := startSystemMesh(t, kinds)
+	c := &natsCLI{path, t.TempDir(), m.Nodes[0].URL()}
 	shapes := make(map[string]map[string]string)
 	client := connectNode(t, m.Nodes[1], nats.UserInfo("a", "a"), nats.Name("kicked"))
 	_, err := client.Subscribe("x.*", func(*nats.Msg) {})
@@ -201,7 +200,7 @@ func useTool(t *testing.T, path, kinds string) map[string]map[string]string {
 				t.Errorf("nats %s: %v", args, err)
 				break
 			}
-			note(fields, "", v)
+			addFieldTypes(fields, "", v)
 		}
 		maps.DeleteFunc(fields, func(field, _ string) bool {
 			for _, path := range append(exempt, "server.feature_flags") {
@@ -217,13 +216,13 @@ func useTool(t *testing.T, path, kinds string) map[string]map[string]string {
 		shapes[args] = fields
 	}
 
-	c.converse(t)
-	c.watch(t, m, client)
+	c.checkMessaging(t)
+	c.checkEvents(t, m, client)
 	return shapes
 }
 
-// converse has the tool publish, subscribe, ask and reply.
-func (c *tool) converse(t *testing.T) {
+// checkMessaging runs the pub, sub, request and reply commands.
+func (c *natsCLI) checkMessaging(t *testing.T) {
 	heard := c.start(t, "a", "sub", "talk.>")
 	awaitTrue(t, "nats sub receives", func() bool {
 		c.run(t, "a", "pub", "talk.small", "chatter")
@@ -238,10 +237,10 @@ func (c *tool) converse(t *testing.T) {
 	}
 }
 
-// watch has the tool show events, and end the connection of a client.
-func (c *tool) watch(t *testing.T, m *observed, client *nats.Conn) {
+// checkEvents runs the events command and kicks a client.
+func (c *natsCLI) checkEvents(t *testing.T, m *systemMesh, client *nats.Conn) {
 	events := c.start(t, "sys", "events", "--json")
-	awaitTrue(t, "nats events shows who comes and goes", func() bool {
+	awaitTrue(t, "nats events shows connects and disconnects", func() bool {
 		connectNode(t, m.Nodes[1], nats.UserInfo("a", "a"), nats.Name("visitor")).Close()
 		text := events.String()
 		return strings.Contains(text, `"io.nats.server.advisory.v1.client_connect"`) && strings.Contains(text, `"visitor"`) &&

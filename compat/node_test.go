@@ -49,14 +49,14 @@ func runNode(t *testing.T, note func(string, ...any), arguments ...string) {
 	}
 }
 
-// TestNodeReconnect ends the server of such a program and starts it again.
+// TestNodeReconnect kills and restarts the server of a Node.js program.
 func TestNodeReconnect(t *testing.T) {
 	installNodeLibraries(t)
 	for _, library := range nodeLibraries {
-		for _, kind := range []broker.Kind{broker.Oracle, subject()} {
+		for _, kind := range []broker.Kind{broker.Oracle, underTest()} {
 			t.Run(filepath.Base(library)+"/"+kind.Name, func(t *testing.T) {
 				t.Parallel()
-				settings := broker.Settings{"port": quietPort(t)}
+				settings := broker.Settings{"port": stablePort(t)}
 				server, err := broker.Start(kind, settings)
 				must(t, err)
 				output, wait := startNode(t, library, server.URL(), "reconnect")
@@ -78,9 +78,9 @@ func TestNodeReconnect(t *testing.T) {
 	}
 }
 
-// TestNodeElsewhere has such a program come to a server that is full, and know another one. After the time-out that
-// nats-server causes, the program would be ended.
-func TestNodeElsewhere(t *testing.T) {
+// TestNodeFailover gives a Node.js program the URLs of a full server and a free one. It must connect to the
+// free one. With nats-server, the program would exit after a timeout.
+func TestNodeFailover(t *testing.T) {
 	installNodeLibraries(t)
 	full := startServer(t, broker.Shoal, broker.Settings{"max_connections": "1"})
 	other := startServer(t, broker.Shoal, nil)
@@ -89,7 +89,7 @@ func TestNodeElsewhere(t *testing.T) {
 	t.Cleanup(nc.Close)
 	_, err = nats.Connect(full.URL())
 	if !errors.Is(err, nats.ErrMaxConnectionsExceeded) && (err == nil || !strings.Contains(err.Error(), "maximum connections exceeded")) {
-		t.Errorf("a client for Go is told %v", err)
+		t.Errorf("the Go client got %v", err)
 	}
 	for _, library := range nodeLibraries {
 		t.Run(filepath.Base(library), func(t *testing.T) {
@@ -102,8 +102,8 @@ func TestNodeElsewhere(t *testing.T) {
 	}
 }
 
-// installNodeLibraries has npm install what the lock file names, unless that is done. Without
-// Node.js the test is skipped, but not where CI runs.
+// installNodeLibraries runs npm ci unless the libraries are up to date. It skips the test if Node.js is
+// missing, except in CI.
 func installNodeLibraries(t *testing.T) {
 	t.Helper()
 	for _, name := range []string{"node", "npm"} {
@@ -114,7 +114,7 @@ func installNodeLibraries(t *testing.T) {
 			t.Skipf("Node.js is not installed: %v", err)
 		}
 	}
-	// npm keeps a copy of what it has installed.
+	// npm records the installed packages in a second lock file.
 	wanted, err := os.Stat("nodejs/package-lock.json")
 	must(t, err)
 	installed, err := os.Stat("nodejs/node_modules/.package-lock.json")
@@ -128,14 +128,14 @@ func installNodeLibraries(t *testing.T) {
 	}
 }
 
-// startNode runs the program. Call wait when its output has ended; the test fails if the program
-// did, or takes too long.
+// startNode starts the Node.js program. Call wait after reading all output. It fails the test if the program
+// fails or times out.
 func startNode(t *testing.T, arguments ...string) (output io.Reader, wait func()) {
 	t.Helper()
 	command := exec.Command("node", append([]string{"--experimental-websocket", "run.mjs"}, arguments...)...)
 	command.Dir = "nodejs"
-	var complaints bytes.Buffer
-	command.Stderr = &complaints
+	var stderr bytes.Buffer
+	command.Stderr = &stderr
 	output, err := command.StdoutPipe()
 	must(t, err)
 	must(t, command.Start())
@@ -147,7 +147,7 @@ func startNode(t *testing.T, arguments ...string) (output io.Reader, wait func()
 			t.Fatalf("node has not ended in %v", nodeTimeout)
 		}
 		if err != nil {
-			t.Fatalf("node: %v\n%s", err, complaints.String())
+			t.Fatalf("node: %v\n%s", err, stderr.String())
 		}
 	}
 }

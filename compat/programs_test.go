@@ -12,31 +12,30 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// patience is how long to wait for something that normally takes a moment.
-const patience = 60 * time.Second
+// testTimeout limits the wait for an operation that is normally instant.
+const testTimeout = 60 * time.Second
 
-// notebook collects what a program observes.
-type notebook struct {
+// recorder collects the observations of a program.
+type recorder struct {
 	mutex sync.Mutex
 	notes []string
 }
 
-func (n *notebook) note(format string, args ...any) {
+func (n *recorder) note(format string, args ...any) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	n.notes = append(n.notes, fmt.Sprintf(format, args...))
 }
 
-// program is something an application might do with a server that has the settings. It notes what
-// it observes, less what may differ from run to run.
+// program is a small client application. It calls note for each observation that is the same in every run.
 type program func(t *testing.T, server *broker.Server, note func(format string, args ...any))
 
-// compareRuns runs a program with nats-server and with the server under test. Both have to make it
-// observe the same.
+// compareRuns runs a program against nats-server and the server under test. The observations must be the
+// same.
 func compareRuns(t *testing.T, settings broker.Settings, run program) {
 	t.Helper()
 	oracle := observe(t, broker.Oracle, settings, run)
-	got := observe(t, subject(), settings, run)
+	got := observe(t, underTest(), settings, run)
 	if !slices.Equal(oracle, got) {
 		t.Errorf("the program observed\n%s\ninstead of\n%s", lines(got), lines(oracle))
 	}
@@ -44,14 +43,14 @@ func compareRuns(t *testing.T, settings broker.Settings, run program) {
 
 func observe(t *testing.T, kind broker.Kind, settings broker.Settings, run program) []string {
 	t.Helper()
-	var book notebook
+	var rec recorder
 	ok := t.Run(kind.Name, func(t *testing.T) {
-		run(t, startServer(t, kind, settings), book.note)
+		run(t, startServer(t, kind, settings), rec.note)
 	})
 	if !ok {
 		t.FailNow()
 	}
-	return book.notes
+	return rec.notes
 }
 
 func lines(notes []string) string {
@@ -66,11 +65,11 @@ func lines(notes []string) string {
 	return text
 }
 
-// connect connects until the end of the test. Errors that the server reports fail it.
+// connect returns a client that is closed when the test ends. Server errors fail the test.
 func connect(t *testing.T, server *broker.Server, options ...nats.Option) *nats.Conn {
 	t.Helper()
 	all := append([]nats.Option{
-		nats.Timeout(patience),
+		nats.Timeout(testTimeout),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { t.Errorf("%s: %v", server.Kind.Name, err) }),
 	}, options...)
 	nc, err := nats.Connect(server.URL(), all...)
@@ -89,7 +88,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// subscribe subscribes synchronously and makes sure that the server knows.
+// subscribe creates a synchronous subscription and flushes it to the server.
 func subscribe(t *testing.T, nc *nats.Conn, subject string) *nats.Subscription {
 	t.Helper()
 	sub, err := nc.SubscribeSync(subject)
@@ -101,7 +100,7 @@ func subscribe(t *testing.T, nc *nats.Conn, subject string) *nats.Subscription {
 // next waits for a message.
 func next(t *testing.T, sub *nats.Subscription) *nats.Msg {
 	t.Helper()
-	msg, err := sub.NextMsg(patience)
+	msg, err := sub.NextMsg(testTimeout)
 	if err != nil {
 		t.Fatalf("no message for %s: %v", sub.Subject, err)
 	}
@@ -113,12 +112,12 @@ func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for !condition() {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("%s: not within %v", what, patience)
+			t.Fatalf("%s: not within %v", what, testTimeout)
 		}
 	}
 }

@@ -11,20 +11,20 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// TestProxyProtocol looks at how servers show a client that comes through a proxy, whose header it splits.
+// TestProxyProtocol sends a PROXY header in pieces and checks the client address in /connz.
 func TestProxyProtocol(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []broker.Kind{broker.Oracle, subject()} {
+	for _, kind := range []broker.Kind{broker.Oracle, underTest()} {
 		t.Run(kind.Name, func(t *testing.T) {
 			server := startServer(t, kind, withConfig("proxy_protocol: true, http: \"127.0.0.1:-1\""))
 			nc, err := net.Dial("tcp", server.Addr)
 			must(t, err)
 			defer nc.Close()
-			must(t, nc.SetDeadline(time.Now().Add(patience)))
+			must(t, nc.SetDeadline(time.Now().Add(testTimeout)))
 			for _, part := range []string{"PRO", "XY TCP4 192.0.2.7 192.0.2.8 46", "60 4222\r", "\nCONNECT {\"verbose\":true}\r\n"} {
 				_, err = nc.Write([]byte(part))
 				must(t, err)
-				time.Sleep(10 * time.Millisecond) // so that they come apart, most of the time
+				time.Sleep(10 * time.Millisecond) // so that the pieces usually arrive separately
 			}
 			var got []byte
 			for b := make([]byte, 1); len(got) < 4 || string(got[len(got)-4:]) != "OK\r\n"; got = append(got, b...) {

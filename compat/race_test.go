@@ -2,5 +2,5 @@
 
 package compat
 
-// raceDetector tells that the tests run with the race detector, and so many times slower.
+// raceDetector is true if the race detector is on, which makes tests much slower.
 const raceDetector = true

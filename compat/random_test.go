@@ -11,17 +11,19 @@ import (
 
 var conversations = flag.Int("conversations", 100, "how many random conversations to compare")
 
-// TestRandomConversations compares conversations that nobody wrote down. One that fails can be
-// repeated with -seed, and its text can become a script.
-func TestRandomConversations(t *testing.T) { converse(t, *conversations, script.Generate) }
+// TestRandomConversations compares both servers on generated scripts. Repeat a failure with -seed. Its logged
+// text can be saved as a script.
+func TestRandomConversations(t *testing.T) { compareGenerated(t, *conversations, script.Generate) }
 
-// TestRandomRoutes does so with conversations in which other servers take part.
-func TestRandomRoutes(t *testing.T) { converse(t, *conversations/4, script.GenerateRoutes) }
+// TestRandomRoutes compares both servers on generated scripts with peers.
+func TestRandomRoutes(t *testing.T) { compareGenerated(t, *conversations/4, script.GenerateRoutes) }
 
-// TestRandomPermissions does so with users who may not do everything.
-func TestRandomPermissions(t *testing.T) { converse(t, *conversations, script.GeneratePermissions) }
+// TestRandomPermissions compares both servers on generated scripts with restricted users.
+func TestRandomPermissions(t *testing.T) {
+	compareGenerated(t, *conversations, script.GeneratePermissions)
+}
 
-func converse(t *testing.T, count int, generate func(seed uint64) (*script.Script, error)) {
+func compareGenerated(t *testing.T, count int, generate func(seed uint64) (*script.Script, error)) {
 	first := *seed
 	if first == 0 {
 		first = rand.Uint64N(1e9)

@@ -15,13 +15,13 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// TestServerRestart kills the server of a client that is subscribed, starts it again on the same
-// port, and has the client go on as if nothing had happened.
+// TestServerRestart kills a server and restarts it on the same port. A client must reconnect and keep its
+// subscriptions.
 func TestServerRestart(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []broker.Kind{broker.Oracle, subject()} {
+	for _, kind := range []broker.Kind{broker.Oracle, underTest()} {
 		t.Run(kind.Name, func(t *testing.T) {
-			settings := broker.Settings{"port": quietPort(t)}
+			settings := broker.Settings{"port": stablePort(t)}
 			first, err := broker.Start(kind, settings)
 			must(t, err)
 			disconnected, reconnected := make(chan struct{}), make(chan struct{})
@@ -53,7 +53,7 @@ func TestServerRestart(t *testing.T) {
 	}
 }
 
-// TestServerStop has a server that is told to stop end its connections without a word.
+// TestServerStop checks that a stopping server closes its connections without sending anything.
 func TestServerStop(t *testing.T) {
 	t.Parallel()
 	compareStops := func(kind broker.Kind) string {
@@ -61,7 +61,7 @@ func TestServerStop(t *testing.T) {
 		must(t, err)
 		socket := rawConnect(t, server.Addr, "CONNECT {\"verbose\":false}\r\nPING\r\n", "PONG\r\n")
 		must(t, server.Stop())
-		must(t, socket.SetReadDeadline(time.Now().Add(patience)))
+		must(t, socket.SetReadDeadline(time.Now().Add(testTimeout)))
 		buffer := make([]byte, 1000)
 		n, err := socket.Read(buffer)
 		if e, ok := err.(net.Error); ok && e.Timeout() {
@@ -69,20 +69,20 @@ func TestServerStop(t *testing.T) {
 		}
 		return fmt.Sprintf("%q", buffer[:n])
 	}
-	if oracle, got := compareStops(broker.Oracle), compareStops(subject()); oracle != got {
+	if oracle, got := compareStops(broker.Oracle), compareStops(underTest()); oracle != got {
 		t.Errorf("a client got %s instead of %s", got, oracle)
 	}
 }
 
-// TestReconnectStorm sends many messages to three subscribers while a fourth one comes and goes.
-// The three must not lose, repeat or reorder any.
+// TestReconnectStorm sends many messages to three subscribers while a fourth reconnects repeatedly. The three
+// must receive every message once and in order.
 func TestReconnectStorm(t *testing.T) {
 	messages := 1_000_000
 	if testing.Short() || raceDetector {
 		messages = 100_000
 	}
 	const flushEvery = 2000
-	server := startServer(t, subject(), nil)
+	server := startServer(t, underTest(), nil)
 	var finished sync.WaitGroup
 	for i := range 3 {
 		finished.Add(1)
@@ -91,7 +91,7 @@ func TestReconnectStorm(t *testing.T) {
 	stop := make(chan struct{})
 	var guest sync.WaitGroup
 	var visits atomic.Int64
-	guest.Go(func() { comeAndGo(t, server, stop, &visits) })
+	guest.Go(func() { reconnectLoop(t, server, stop, &visits) })
 
 	publisher := connect(t, server)
 	payload := make([]byte, 8)
@@ -114,8 +114,8 @@ func TestReconnectStorm(t *testing.T) {
 	}
 }
 
-// countInOrder subscribes to numbered messages, and calls done when the last one has come. Each
-// that comes out of turn fails the test.
+// countInOrder subscribes to numbered messages and calls done after the last. A message out of order fails
+// the test.
 func countInOrder(t *testing.T, server *broker.Server, messages int, name string, done func()) {
 	t.Helper()
 	nc := connect(t, server, nats.NoReconnect())
@@ -134,8 +134,8 @@ func countInOrder(t *testing.T, server *broker.Server, messages int, name string
 	must(t, nc.Flush())
 }
 
-// comeAndGo connects, subscribes, takes some messages and drops the connection, again and again.
-func comeAndGo(t *testing.T, server *broker.Server, stop <-chan struct{}, visits *atomic.Int64) {
+// reconnectLoop repeatedly connects, subscribes, reads some messages and drops the connection.
+func reconnectLoop(t *testing.T, server *broker.Server, stop <-chan struct{}, visits *atomic.Int64) {
 	for {
 		select {
 		case <-stop:
@@ -147,7 +147,7 @@ func comeAndGo(t *testing.T, server *broker.Server, stop <-chan struct{}, visits
 			t.Error(err)
 			return
 		}
-		_ = socket.SetDeadline(time.Now().Add(patience))
+		_ = socket.SetDeadline(time.Now().Add(testTimeout))
 		_, _ = socket.Write([]byte("CONNECT {\"verbose\":false}\r\nSUB storm 1\r\nSUB storm group 2\r\n"))
 		wanted := rand.IntN(200_000)
 		_ = socket.SetReadDeadline(time.Now().Add(time.Duration(5+rand.IntN(50)) * time.Millisecond))
@@ -168,13 +168,13 @@ func await(t *testing.T, what string, channel <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-channel:
-	case <-time.After(patience):
-		t.Fatalf("waited %v for %s", patience, what)
+	case <-time.After(testTimeout):
+		t.Fatalf("waited %v for %s", testTimeout, what)
 	}
 }
 
-// quietPort finds a free port that stays free while a server is down and a client looks for it.
-func quietPort(t *testing.T) string {
+// stablePort returns a port that stays free while its server is down and a client keeps dialling it.
+func stablePort(t *testing.T) string {
 	t.Helper()
 	port, err := broker.FreePort()
 	must(t, err)

@@ -13,7 +13,7 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// TestManyConnections has thousands of connections get one broadcast.
+// TestManyConnections broadcasts one message to thousands of connections.
 func TestManyConnections(t *testing.T) {
 	const connections = 5000
 	var limit syscall.Rlimit
@@ -41,12 +41,12 @@ func TestManyConnections(t *testing.T) {
 	})
 }
 
-// connectMany makes connections that are prepared as told, and flushed.
+// connectMany opens count connections, calls prepare on each and flushes it.
 func connectMany(t *testing.T, server *broker.Server, count int, prepare func(*nats.Conn) error) []*nats.Conn {
 	t.Helper()
 	all := make([]*nats.Conn, count)
 	inParallel(t, count, func(i int) error {
-		nc, err := nats.Connect(server.URL(), nats.NoReconnect(), nats.Timeout(patience))
+		nc, err := nats.Connect(server.URL(), nats.NoReconnect(), nats.Timeout(testTimeout))
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func connectMany(t *testing.T, server *broker.Server, count int, prepare func(*n
 	return all
 }
 
-// inParallel calls a function with 0 to count-1, some at a time.
+// inParallel calls call for 0 to count-1 from a limited number of goroutines.
 func inParallel(t *testing.T, count int, call func(i int) error) {
 	t.Helper()
 	var group sync.WaitGroup
@@ -85,7 +85,7 @@ func inParallel(t *testing.T, count int, call func(i int) error) {
 	}
 }
 
-// TestManySubscriptions has one connection with many subscriptions.
+// TestManySubscriptions creates 100,000 subscriptions on one connection.
 func TestManySubscriptions(t *testing.T) {
 	const subscriptions, wildcards, messages = 100_000, 1000, 5000
 	compareRuns(t, nil, func(t *testing.T, server *broker.Server, note func(string, ...any)) {

@@ -16,21 +16,21 @@ import (
 )
 
 var (
-	update = flag.Bool("update", false, "write what nats-server answers into testdata/scripts")
-	seed   = flag.Uint64("seed", 0, "where to cut the scripts' bytes, 0 for random places")
+	update = flag.Bool("update", false, "record the responses of nats-server in the script files")
+	seed   = flag.Uint64("seed", 0, "seed for random input and for splitting it; 0 picks a random seed")
 )
 
-// randomCuts is how often a script is replayed cut at random places.
+// randomCuts is the number of replays with randomly split input.
 const randomCuts = 3
 
-// TestScripts replays each script against nats-server, and then in several cuts against the server
-// under test, which has to send the very same.
+// TestScripts plays each script against nats-server, then against the server under test with the input split
+// in several ways. The responses must be identical.
 func TestScripts(t *testing.T) { playFiles(t, "testdata/scripts/*.txt") }
 
-// TestRouteScripts does so with scripts in which other servers take part.
+// TestRouteScripts is like TestScripts for scripts with peers.
 func TestRouteScripts(t *testing.T) { playFiles(t, "testdata/routes/*.txt") }
 
-// TestAuthScripts does so with scripts whose servers have a configuration file.
+// TestAuthScripts is like TestScripts for scripts with a config file.
 func TestAuthScripts(t *testing.T) { playFiles(t, "testdata/auth/*.txt") }
 
 func playFiles(t *testing.T, pattern string) {
@@ -57,8 +57,8 @@ func playFiles(t *testing.T, pattern string) {
 	}
 }
 
-// TestScriptsOverWebSocket replays the scripts for clients over WebSocket, where both servers have to send
-// what they send over TCP.
+// TestScriptsOverWebSocket plays the client scripts over WebSocket. Both servers must respond as they do over
+// TCP.
 func TestScriptsOverWebSocket(t *testing.T) {
 	files, err := filepath.Glob("testdata/scripts/*.txt")
 	must(t, err)
@@ -72,11 +72,11 @@ func TestScriptsOverWebSocket(t *testing.T) {
 			}
 			t.Run(topic+"/"+s.Name, func(t *testing.T) {
 				t.Parallel()
-				got, err := replayOverWebSocket(subject(), s)
+				got, err := replayOverWebSocket(underTest(), s)
 				must(t, err)
 				oracle, err := replayOverWebSocket(broker.Oracle, s)
 				if err != nil && strings.Contains(err.Error(), "'Unknown Protocol Operation'") {
-					return // which nats-server does not send over WebSocket
+					return // nats-server does not send this error over WebSocket
 				}
 				must(t, err)
 				if s.Differs == "" && oracle.Diff(got) != "" {
@@ -110,7 +110,7 @@ func compare(t *testing.T, s *script.Script) {
 	}
 	all := cuts()
 	switch {
-	case s.Torn() && subject().Name == broker.Oracle.Name:
+	case s.Torn() && underTest().Name == broker.Oracle.Name:
 		all = all[:1]
 	case s.Timed():
 		all = all[:2]
@@ -118,7 +118,7 @@ func compare(t *testing.T, s *script.Script) {
 		all = all[:3]
 	}
 	for _, cut := range all {
-		got, err := replay(subject(), s, cut)
+		got, err := replay(underTest(), s, cut)
 		switch {
 		case err != nil:
 			t.Fatalf("%s: %v", cut.Name, err)
@@ -128,7 +128,7 @@ func compare(t *testing.T, s *script.Script) {
 	}
 }
 
-// cuts are the ways to cut what is sent to the server under test.
+// cuts returns the ways to split the input for the server under test.
 func cuts() []script.Cut {
 	base := *seed
 	if base == 0 {
@@ -141,8 +141,8 @@ func cuts() []script.Cut {
 	return all
 }
 
-// replay plays a script against a server that was started for it alone, so that scripts cannot
-// disturb each other. The server must survive it.
+// replay plays a script against a new server, so that scripts cannot affect each other. The server must
+// survive the script.
 func replay(kind broker.Kind, s *script.Script, cut script.Cut) (transcript script.Transcript, err error) {
 	server, err := broker.Start(kind, s.Settings)
 	if err != nil {

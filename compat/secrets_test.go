@@ -18,11 +18,11 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// plants are secrets, by what they are.
-type plants map[string]string
+// secrets maps the description of each secret to its value.
+type secrets map[string]string
 
-// look reports the secrets in a text.
-func (p plants) look(t *testing.T, where, text string) {
+// checkAbsent fails the test if text contains a secret in plain, base64 or hex form.
+func (p secrets) checkAbsent(t *testing.T, where, text string) {
 	t.Helper()
 	for what, secret := range p {
 		for i, form := range []string{secret, base64.StdEncoding.EncodeToString([]byte(secret)), fmt.Sprintf("%x", secret)} {
@@ -33,12 +33,12 @@ func (p plants) look(t *testing.T, where, text string) {
 	}
 }
 
-// TestSecrets starts servers with secrets in all the places where they can be, has clients and peers present
-// right and wrong ones, and looks for them in everything that comes out: logs at trace level, the command
-// line that others can see, monitoring, what clients are sent, files, and errors.
+// TestSecrets configures secrets in every possible place, and presents right and wrong ones from clients and
+// peers. No secret may appear in trace logs, the visible command line, monitoring, responses to clients,
+// files or errors.
 func TestSecrets(t *testing.T) {
 	folder := t.TempDir()
-	secret := plants{
+	secret := secrets{
 		"gossip key":                base64.StdEncoding.EncodeToString([]byte("plantedgossipkey")),
 		"user's password":           "planted-user-password",
 		"password by a variable":    "planted-variable",
@@ -82,7 +82,7 @@ func TestSecrets(t *testing.T) {
 			if err := server.Stop(); err != nil {
 				t.Error(err)
 			}
-			secret.look(t, name+"'s log", server.Log())
+			secret.checkAbsent(t, name+"'s log", server.Log())
 			if !strings.Contains(server.Log(), "CONNECT") {
 				t.Errorf("%s's log is not at trace level:\n%s", name, server.Log())
 			}
@@ -91,12 +91,12 @@ func TestSecrets(t *testing.T) {
 		return server
 	}
 	one := launch("one", "-c", file("one.conf", config))
-	// The second gets its own by flags, and has to hide them.
+	// The second server gets its secrets from flags and must hide them.
 	secret["password of a flag"] = "planted-flag-password"
 	two := launch("two", "--user", "flaguser", "--pass", secret["password of a flag"],
 		"--cluster_name", "C", "--gossip_key", keys, "--join", "127.0.0.1:"+first,
 		"--cluster", "nats://r:"+secret["cluster's password"]+"@127.0.0.1:-1")
-	// The third knows a wrong password, and is told of it.
+	// The third server has a wrong route password and is refused.
 	three := launch("three", "--cluster_name", "C", "--no_gossip", "--cluster", "nats://127.0.0.1:-1",
 		"--routes", "nats://r:"+secret["wrong route password"]+"@127.0.0.1:"+first)
 	eventually(t, "the cluster", func() bool { return strings.Contains(get(t, two.Monitor+"/routez"), `"remote_name": "one"`) })
@@ -115,7 +115,7 @@ func TestSecrets(t *testing.T) {
 			fmt.Sprintf(`{"auth_token":%q}`, secret["token of a client"]),
 			fmt.Sprintf(`{"nkey":"UX","sig":%q,"jwt":%q}`, secret["signature"], secret["JWT"]),
 			fmt.Sprintf(`{"USER":"a","Pass" : %q, "auth_token" :%q }`, secret["wrong password"], secret["token of a client"]),
-			// What cannot be read may hold secrets as well.
+			// Malformed input can contain secrets too.
 			fmt.Sprintf(`{"user":"a","pass":%q`, secret["wrong password"]),
 			fmt.Sprintf(`{"user":1,"pass":%q}`, secret["wrong password"]),
 			fmt.Sprintf(`{"user":"a","pass":[%q]}`, secret["wrong password"]),
@@ -126,26 +126,26 @@ func TestSecrets(t *testing.T) {
 			strings.Repeat(" ", 5000) + secret["wrong password"],
 			fmt.Sprintf(`{"name":%q,"pass":%q}`, strings.Repeat("x", 5000), secret["wrong password"]),
 		} {
-			answer := talk(t, server.Addr, "CONNECT "+line+"\r\nPING\r\n")
-			secret.look(t, "what a client is sent", answer)
+			answer := exchange(t, server.Addr, "CONNECT "+line+"\r\nPING\r\n")
+			secret.checkAbsent(t, "the response to a client", answer)
 		}
-		talk(t, server.Addr, "connect"+`{"user":"a","pass":"`+secret["wrong password"]+"\"}\r\n")
-		talk(t, server.Addr, "CONNECT "+`{"user":"a","pass":"`+secret["wrong password"]) // not finished
-		talk(t, server.Addr, "CONNNECT "+secret["wrong password"]+"\r\n")
+		exchange(t, server.Addr, "connect"+`{"user":"a","pass":"`+secret["wrong password"]+"\"}\r\n")
+		exchange(t, server.Addr, "CONNECT "+`{"user":"a","pass":"`+secret["wrong password"]) // an incomplete line
+		exchange(t, server.Addr, "CONNNECT "+secret["wrong password"]+"\r\n")
 
 		for _, path := range []string{
 			"/", "/varz", "/connz?auth=1&subs=detail", "/connz?state=all&auth=1", "/routez?subs=1", "/subsz?subs=1", "/accountz?acc=A",
 			"/accountz", "/accstatz?unused=1", "/clusterz", "/healthz", "/gatewayz", "/leafz", "/jsz", "/stacksz", "/expvarz", "/debug/vars", "/metrics", "/nowhere",
 		} {
-			secret.look(t, server.Kind.Name+" "+path, get(t, server.Monitor+path))
+			secret.checkAbsent(t, server.Kind.Name+" "+path, get(t, server.Monitor+path))
 		}
 		cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", server.PID()))
 		must(t, err)
-		secret.look(t, "the command line", string(cmdline))
+		secret.checkAbsent(t, "the command line", string(cmdline))
 	}
 	for _, arguments := range [][]string{{"members"}, {"members", "--json"}, {"members", "--drift"}, {"keys", "list"}, {"reload"}} {
-		output := shoalPrints(t, append(arguments, "--socket", filepath.Join(folder, "one.sock"))...)
-		secret.look(t, fmt.Sprint("shoal ", arguments), output)
+		output := runShoal(t, append(arguments, "--socket", filepath.Join(folder, "one.sock"))...)
+		secret.checkAbsent(t, fmt.Sprint("shoal ", arguments), output)
 	}
 	for _, path := range []string{"one.sock", "one.conf", "gossip.key"} {
 		must(t, os.Remove(filepath.Join(folder, path)))
@@ -154,15 +154,15 @@ func TestSecrets(t *testing.T) {
 	must(t, err)
 	for _, f := range files {
 		if content, err := os.ReadFile(filepath.Join(folder, f.Name())); err == nil {
-			secret.look(t, f.Name(), string(content))
+			secret.checkAbsent(t, f.Name(), string(content))
 		}
 	}
 }
 
-// TestSecretsInErrors has settings that are wrong just where the secrets are.
+// TestSecretsInErrors checks that errors about invalid settings do not quote secrets.
 func TestSecretsInErrors(t *testing.T) {
 	folder := t.TempDir()
-	secret := plants{"secret": "planted", "key": base64.StdEncoding.EncodeToString([]byte("sixteen letters!"))}
+	secret := secrets{"secret": "planted", "key": base64.StdEncoding.EncodeToString([]byte("sixteen letters!"))}
 	t.Setenv("SHOAL_GOSSIP_KEY", "")
 	for i, text := range []string{
 		"authorization { user: u, password: planted, passwrd: planted }",
@@ -189,7 +189,7 @@ func TestSecretsInErrors(t *testing.T) {
 	} {
 		file := filepath.Join(folder, fmt.Sprintf("%d.conf", i))
 		must(t, os.WriteFile(file, []byte(text+"\n"), 0o600))
-		secret.look(t, text, strings.ReplaceAll(shoalPrints(t, "-t", "-c", file), file, "FILE"))
+		secret.checkAbsent(t, text, strings.ReplaceAll(runShoal(t, "-t", "-c", file), file, "FILE"))
 	}
 	for _, arguments := range [][]string{
 		{"--pass", "planted"},
@@ -212,20 +212,20 @@ func TestSecretsInErrors(t *testing.T) {
 		{"pub", "-s", "nats://u:planted@h:x", "a"},
 		{"pub", "--user", "u", "--password", "planted", "-s", "127.0.0.1:1", "a"},
 	} {
-		secret.look(t, fmt.Sprint(arguments), shoalPrints(t, arguments...))
+		secret.checkAbsent(t, fmt.Sprint(arguments), runShoal(t, arguments...))
 	}
 	t.Run("environment", func(t *testing.T) {
 		t.Setenv("SHOAL_GOSSIP_KEY", "planted")
-		secret.look(t, "a key that is none", shoalPrints(t, "--cluster", "nats://:-1", "-p", "-1", "-a", "127.0.0.1"))
+		secret.checkAbsent(t, "an invalid key", runShoal(t, "--cluster", "nats://:-1", "-p", "-1", "-a", "127.0.0.1"))
 	})
 }
 
-// shoalPrints runs shoal for a moment and returns what it prints.
-func shoalPrints(t *testing.T, arguments ...string) string {
+// runShoal runs a shoal command and returns its output.
+func runShoal(t *testing.T, arguments ...string) string {
 	t.Helper()
 	binary, err := broker.Shoal.Binary()
 	must(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	var output bytes.Buffer
 	command := exec.CommandContext(ctx, binary, arguments...)
@@ -236,8 +236,8 @@ func shoalPrints(t *testing.T, arguments ...string) string {
 	return output.String()
 }
 
-// talk sends something to a server and returns what that sends until it closes or falls silent.
-func talk(t *testing.T, addr, text string) string {
+// exchange sends text to a server and returns the response that arrives within a short time.
+func exchange(t *testing.T, addr, text string) string {
 	t.Helper()
 	socket, err := net.Dial("tcp", addr)
 	must(t, err)
@@ -250,7 +250,7 @@ func talk(t *testing.T, addr, text string) string {
 	return answer.String()
 }
 
-// get returns what a URL shows, whatever the status.
+// get returns the response headers and body of a URL, regardless of the status.
 func get(t *testing.T, url string) string {
 	t.Helper()
 	response, err := http.Get(url)

@@ -15,9 +15,8 @@ import (
 	"shoal/subjects"
 )
 
-// BenchmarkSublist compares the index of package subjects with the one of
-// nats-server: for n subscriptions to one subject each, and in a mix where a
-// tenth of them has a "*" and another a ">".
+// BenchmarkSublist compares subjects.Index with nats-server's Sublist. It uses n literal subscriptions, and a
+// mix in which a tenth contain "*" and a tenth contain ">".
 func BenchmarkSublist(b *testing.B) {
 	for _, kind := range []string{"literal", "mix"} {
 		for _, n := range []int{1000, 100_000, 1_000_000} {
@@ -33,8 +32,7 @@ func BenchmarkSublist(b *testing.B) {
 	}
 }
 
-// subjectIndex is an index for certain patterns, of which insert and remove
-// take the number.
+// subjectIndex wraps an index for a fixed list of patterns. insert and remove take a position in that list.
 type subjectIndex struct {
 	insert, remove func(i int) bool
 	match          func(subject []byte) int
@@ -60,8 +58,7 @@ func shoalIndexes(patterns []string) func() subjectIndex {
 	}
 }
 
-// natsIndexes is the same for nats-server, whose type of subscriptions T is
-// not exported.
+// natsIndexes is like shoalIndexes for nats-server. T is its unexported subscription type.
 func natsIndexes[T any](patterns []string, insert, remove func(*server.Sublist, *T) error) func() subjectIndex {
 	list := make([]T, len(patterns))
 	for i, p := range patterns {
@@ -125,7 +122,7 @@ var sublistBenchmarks = []struct {
 		benchMatch(b, filledIndex(newIndex, len(matched)), missed, 0)
 	}},
 	{"bytes", func(b *testing.B, newIndex func() subjectIndex, matched [][]byte) {
-		for b.Loop() { // not what is measured
+		for b.Loop() { // this benchmark measures memory, not time
 		}
 		before := heapInUse()
 		x := filledIndex(newIndex, len(matched))

@@ -14,7 +14,7 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// systemConfig has a user of the system account, one of another, and whoever has no name.
+// systemConfig defines a system user, users in another account and a default user.
 const systemConfig = `
 server_tags: ["blue"]
 server_metadata { owner: "ops" }
@@ -31,15 +31,15 @@ accounts {
 }
 `
 
-// observed is a mesh with a client of the system account at each node.
-type observed struct {
+// systemMesh is a mesh with a system account client on each node.
+type systemMesh struct {
 	*mesh.Mesh
-	clients []*nats.Conn // of the system, by node
+	clients []*nats.Conn // indexed by node
 }
 
-func startObserved(t *testing.T, kinds string) *observed {
+func startSystemMesh(t *testing.T, kinds string) *systemMesh {
 	t.Helper()
-	m := &observed{Mesh: startMesh(t, mesh.Options{Kinds: kinds, Shoal: subject(), SharedConfig: systemConfig})}
+	m := &systemMesh{Mesh: startMesh(t, mesh.Options{Kinds: kinds, Shoal: underTest(), SharedConfig: systemConfig})}
 	for _, n := range m.Nodes {
 		m.clients = append(m.clients, connectNode(t, n, nats.UserInfo("sys", "sys")))
 	}
@@ -49,9 +49,9 @@ func startObserved(t *testing.T, kinds string) *observed {
 	return m
 }
 
-// awaitAnswers waits until a client gets answers of all servers, which then know also what else it has
-// subscribed to.
-func (m *observed) awaitAnswers(t *testing.T, nc *nats.Conn) {
+// awaitAnswers waits until all servers respond to the client. By then they also know its earlier
+// subscriptions.
+func (m *systemMesh) awaitAnswers(t *testing.T, nc *nats.Conn) {
 	t.Helper()
 	awaitTrue(t, "all servers answer", func() bool {
 		replies := m.collect(t, nc, "$SYS.REQ.SERVER.PING.IDZ", "", len(m.Nodes), 200*time.Millisecond)
@@ -59,8 +59,8 @@ func (m *observed) awaitAnswers(t *testing.T, nc *nats.Conn) {
 	})
 }
 
-// collect returns so many answers to a request, or those that come before none has come for a while.
-func (m *observed) collect(t *testing.T, nc *nats.Conn, subject, body string, count int, patience time.Duration) []map[string]any {
+// collect sends a request and returns up to count responses. It stops early if none arrives within timeout.
+func (m *systemMesh) collect(t *testing.T, nc *nats.Conn, subject, body string, count int, timeout time.Duration) []map[string]any {
 	t.Helper()
 	inbox := nats.NewInbox()
 	sub, err := nc.SubscribeSync(inbox)
@@ -69,7 +69,7 @@ func (m *observed) collect(t *testing.T, nc *nats.Conn, subject, body string, co
 	must(t, nc.PublishRequest(subject, inbox, []byte(body)))
 	var answers []map[string]any
 	for len(answers) < count {
-		message, err := sub.NextMsg(patience)
+		message, err := sub.NextMsg(timeout)
 		if err != nil {
 			break
 		}
@@ -82,9 +82,9 @@ func (m *observed) collect(t *testing.T, nc *nats.Conn, subject, body string, co
 	return answers
 }
 
-// compare compares the answers or events of both servers, in any order. Fields that are exempt, and what is
-// in them, may differ.
-func (m *observed) compare(t *testing.T, what string, answers []map[string]any, exempt ...string) {
+// compare checks that the responses or events of the two servers, given in any order, have the same fields.
+// It ignores exempt fields and their children.
+func (m *systemMesh) compare(t *testing.T, what string, answers []map[string]any, exempt ...string) {
 	t.Helper()
 	byNode := make(map[string]map[string]string)
 	for _, a := range answers {
@@ -93,7 +93,7 @@ func (m *observed) compare(t *testing.T, what string, answers []map[string]any, 
 			name = fmt.Sprint(server["name"])
 		}
 		fields := make(map[string]string)
-		note(fields, "", a)
+		addFieldTypes(fields, "", a)
 		for _, path := range append(exempt, "server.feature_flags") {
 			maps.DeleteFunc(fields, func(field, _ string) bool { return field == path || strings.HasPrefix(field, path+".") })
 		}
@@ -111,16 +111,16 @@ func (m *observed) compare(t *testing.T, what string, answers []map[string]any, 
 	}
 	for field, kind := range got {
 		if want[field] == "" {
-			t.Errorf("%s: %s (%s) is not in what nats-server says", what, field, kind)
+			t.Errorf("%s: %s (%s) is not in the response of nats-server", what, field, kind)
 		}
 	}
 }
 
-// TestSystemRequests asks a nats-server and a shoal node at once, through each of them, and compares the
-// fields of their answers.
+// TestSystemRequests sends system requests through each node of a mixed cluster, and compares the fields in
+// the responses of nats-server and shoal.
 func TestSystemRequests(t *testing.T) {
 	t.Parallel()
-	m := startObserved(t, "ns")
+	m := startSystemMesh(t, "ns")
 	for _, n := range m.Nodes {
 		a := connectNode(t, n, nats.UserInfo("a", "a"), nats.Name("client"))
 		_, err := a.Subscribe("x.*", func(*nats.Msg) {})
@@ -131,8 +131,7 @@ func TestSystemRequests(t *testing.T) {
 		gone := connectNode(t, n, nats.UserInfo("a", "a"))
 		gone.Close()
 	}
-	// There are none of these in a node that has not done something with JetStream, or they are in
-	// docs/differences.md.
+	// These fields belong to JetStream or are listed in docs/differences.md.
 	varz := []string{"data.feature_flags", "data.disk_io_wait_stats", "data.shoal_version", "data.git_commit", "data.http_req_stats",
 		"data.cluster", "data.connect_urls"}
 	for _, c := range []struct {
@@ -150,7 +149,7 @@ func TestSystemRequests(t *testing.T) {
 		{"SERVER.PING.CONNZ", `{"limit":"x"}`, nil},
 		{"SERVER.PING.CONNZ", `{`, nil},
 		{"SERVER.PING.ROUTEZ", "", []string{"data.routes.shoal", "data.routes.synchronized", "data.routes.account",
-			"data.routes.rtt"}}, // which is not measured at once
+			"data.routes.rtt"}}, // the RTT may not be measured yet
 		{"SERVER.PING.SUBSZ", "", nil},
 		{"SERVER.PING.GATEWAYZ", "", nil},
 		{"SERVER.PING.LEAFZ", "", nil},
@@ -179,13 +178,13 @@ func TestSystemRequests(t *testing.T) {
 	} {
 		for i, nc := range m.clients {
 			what := fmt.Sprintf("%s %s, through %s", c.subject, c.body, m.Nodes[i])
-			m.compare(t, what, m.collect(t, nc, "$SYS.REQ."+c.subject, c.body, 2, patience), c.exempt...)
+			m.compare(t, what, m.collect(t, nc, "$SYS.REQ."+c.subject, c.body, 2, testTimeout), c.exempt...)
 		}
 	}
 	for i, nc := range m.clients {
 		for j, n := range m.Nodes {
 			for _, what := range []string{"VARZ", "STATSZ", "IDZ"} {
-				answers := m.collect(t, nc, "$SYS.REQ.SERVER."+n.ID()+"."+what, "", 1, patience)
+				answers := m.collect(t, nc, "$SYS.REQ.SERVER."+n.ID()+"."+what, "", 1, testTimeout)
 				if text := fmt.Sprint(answers); len(answers) != 1 || !strings.Contains(text, "name:"+n.Name) {
 					t.Errorf("%s of node %d through node %d: %v", what, j, i, answers)
 				}
@@ -200,7 +199,7 @@ func TestSystemRequests(t *testing.T) {
 	for _, user := range []string{"a", "answers"} {
 		var infos []map[string]any
 		for _, n := range m.Nodes {
-			info := m.collect(t, connectNode(t, n, nats.UserInfo(user, "a")), "$SYS.REQ.USER.INFO", "", 1, patience)
+			info := m.collect(t, connectNode(t, n, nats.UserInfo(user, "a")), "$SYS.REQ.USER.INFO", "", 1, testTimeout)
 			for _, v := range info {
 				v["name"] = n.Name
 				delete(v, "server") // nats-server leaves it empty
@@ -212,28 +211,28 @@ func TestSystemRequests(t *testing.T) {
 	for i, n := range m.Nodes {
 		a := connectNode(t, n, nats.UserInfo("a", "a"))
 		for _, subject := range []string{"SERVER.PING.CONNZ", "ACCOUNT.PING.CONNZ", "ACCOUNT.PING.STATZ"} {
-			m.compare(t, fmt.Sprintf("%s of a client of node %d", subject, i), m.collect(t, a, "$SYS.REQ."+subject, "", 2, patience))
+			m.compare(t, fmt.Sprintf("%s of a client of node %d", subject, i), m.collect(t, a, "$SYS.REQ."+subject, "", 2, testTimeout))
 		}
 	}
 }
 
-// TestSystemEvents has each server tell what happens on it, and listens at both.
+// TestSystemEvents triggers events on each server and receives them on both.
 func TestSystemEvents(t *testing.T) {
 	t.Parallel()
-	m := startObserved(t, "ns")
-	heard := make([]chan *nats.Msg, len(m.Nodes))
+	m := startSystemMesh(t, "ns")
+	received := make([]chan *nats.Msg, len(m.Nodes))
 	for i, nc := range m.clients {
-		heard[i] = make(chan *nats.Msg, 10000)
-		_, err := nc.ChanSubscribe("$SYS.>", heard[i])
+		received[i] = make(chan *nats.Msg, 10000)
+		_, err := nc.ChanSubscribe("$SYS.>", received[i])
 		must(t, err)
 		must(t, nc.Flush())
 	}
-	// next returns what was told at a node under a subject, of each server.
+	// next returns the next matching event received on node at.
 	next := func(at int, match func(subject, server string) bool) map[string]any {
 		t.Helper()
-		for deadline := time.After(patience); ; {
+		for deadline := time.After(testTimeout); ; {
 			select {
-			case message := <-heard[at]:
+			case message := <-received[at]:
 				var v map[string]any
 				if json.Unmarshal(message.Data, &v) != nil {
 					continue
@@ -246,44 +245,44 @@ func TestSystemEvents(t *testing.T) {
 					return v
 				}
 			case <-deadline:
-				t.Fatalf("not told at node %d", at)
+				t.Fatalf("no event at node %d", at)
 			}
 		}
 	}
 	both := func(what string, do func(n *mesh.Node), subject func(n *mesh.Node) string, exempt ...string) {
 		t.Helper()
-		for at := range heard {
+		for at := range received {
 			var events []map[string]any
 			for _, n := range m.Nodes {
 				do(n)
 				events = append(events, next(at, func(s, server string) bool { return s == subject(n) && server == n.Name }))
 			}
-			m.compare(t, fmt.Sprintf("%s, told at %s", what, m.Nodes[at]), events, exempt...)
+			m.compare(t, fmt.Sprintf("%s, received at %s", what, m.Nodes[at]), events, exempt...)
 		}
 	}
-	come := func(n *mesh.Node) {
+	connectAndClose := func(n *mesh.Node) {
 		a := connectNode(t, n, nats.UserInfo("a", "a"), nats.Name("client"))
 		must(t, a.Publish("x", []byte("hello")))
 		must(t, a.Flush())
 		a.Close()
 	}
-	both("CONNECT", come, func(*mesh.Node) string { return "$SYS.ACCOUNT.A.CONNECT" })
-	both("DISCONNECT", come, func(*mesh.Node) string { return "$SYS.ACCOUNT.A.DISCONNECT" }, "client.rtt")
-	both("CONNS", come, func(*mesh.Node) string { return "$SYS.ACCOUNT.A.SERVER.CONNS" })
-	both("old CONNS", come, func(*mesh.Node) string { return "$SYS.SERVER.ACCOUNT.A.CONNS" })
+	both("CONNECT", connectAndClose, func(*mesh.Node) string { return "$SYS.ACCOUNT.A.CONNECT" })
+	both("DISCONNECT", connectAndClose, func(*mesh.Node) string { return "$SYS.ACCOUNT.A.DISCONNECT" }, "client.rtt")
+	both("CONNS", connectAndClose, func(*mesh.Node) string { return "$SYS.ACCOUNT.A.SERVER.CONNS" })
+	both("old CONNS", connectAndClose, func(*mesh.Node) string { return "$SYS.SERVER.ACCOUNT.A.CONNS" })
 	both("AUTH.ERR", func(n *mesh.Node) {
 		if _, err := nats.Connect(n.URL(), nats.UserInfo("eve", "x")); err == nil {
 			t.Errorf("%s lets eve in", n)
 		}
 	}, func(n *mesh.Node) string { return "$SYS.SERVER." + n.ID() + ".CLIENT.AUTH.ERR" }, "client.rtt")
 	both("STATSZ", func(*mesh.Node) {}, func(n *mesh.Node) string { return "$SYS.SERVER." + n.ID() + ".STATSZ" })
-	// What a node tells when it ends is heard at the other one.
+	// Each node's shutdown event reaches the other node.
 	for at, n := range []*mesh.Node{m.Nodes[1], m.Nodes[0]} {
 		if at == 1 {
 			must(t, m.Nodes[1].Start())
-			must(t, m.Await(patience))
+			must(t, m.Await(testTimeout))
 			m.clients[1] = connectNode(t, m.Nodes[1], nats.UserInfo("sys", "sys"))
-			_, err := m.clients[1].ChanSubscribe("$SYS.>", heard[1])
+			_, err := m.clients[1].ChanSubscribe("$SYS.>", received[1])
 			must(t, err)
 			m.awaitAnswers(t, m.clients[1])
 		}

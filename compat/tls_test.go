@@ -19,7 +19,7 @@ import (
 	"shoal/node/certs/certtest"
 )
 
-// authority returns what issues the certificates of a test.
+// authority returns a certificate authority for the test.
 func authority(t *testing.T) *certtest.Authority {
 	t.Helper()
 	a, err := certtest.New(t.TempDir())
@@ -34,7 +34,7 @@ func issue(t *testing.T, a *certtest.Authority, name string) certtest.Certificat
 	return c
 }
 
-// TestTLSClients has clients of all kinds meet servers of all kinds.
+// TestTLSClients tries every client TLS configuration against every server TLS configuration.
 func TestTLSClients(t *testing.T) {
 	a, others := authority(t), authority(t)
 	server, alice, bob := issue(t, a, "server"), issue(t, a, "alice"), issue(t, a, "bob")
@@ -47,7 +47,7 @@ func TestTLSClients(t *testing.T) {
 		{"plain", nil},
 		{"without authority", []nats.Option{nats.Secure()}},
 		{"TLS", []nats.Option{trust}},
-		{"TLS 1.2", []nats.Option{trust, upTo(tls.VersionTLS12)}},
+		{"TLS 1.2", []nats.Option{trust, maxTLSVersion(tls.VersionTLS12)}},
 		{"alice", []nats.Option{trust, nats.ClientCert(alice.CertFile, alice.KeyFile)}},
 		{"bob", []nats.Option{trust, nats.ClientCert(bob.CertFile, bob.KeyFile)}},
 		{"stranger", []nats.Option{trust, nats.ClientCert(stranger.CertFile, stranger.KeyFile)}},
@@ -82,39 +82,39 @@ func TestTLSClients(t *testing.T) {
 					note("%s: %s", c.name, useTLS(server, c.options))
 				}
 				silent := strings.Contains(name, "silence")
-				note("a plain CONNECT: %s", talkPlain(server, "CONNECT {}\r\nPING\r\n", silent))
-				note("something else: %s", talkPlain(server, "GET / HTTP/1.0\r\n\r\n", silent))
+				note("a plain CONNECT: %s", exchangePlain(server, "CONNECT {}\r\nPING\r\n", silent))
+				note("something else: %s", exchangePlain(server, "GET / HTTP/1.0\r\n\r\n", silent))
 				if silent {
-					note("silence: %s", talkPlain(server, "", silent))
+					note("silence: %s", exchangePlain(server, "", silent))
 				}
 			})
 		})
 	}
 }
 
-// upTo has a client use no later version of TLS.
-func upTo(version uint16) nats.Option {
+// maxTLSVersion limits the TLS version of a client.
+func maxTLSVersion(version uint16) nats.Option {
 	return func(o *nats.Options) error {
 		o.TLSConfig.MaxVersion = version
 		return nil
 	}
 }
 
-// useTLS connects, publishes, and tells what that was like.
+// useTLS connects, publishes and describes the outcome.
 func useTLS(server *broker.Server, options []nats.Option) string {
 	refused := make(chan error, 10)
-	options = append(slices.Clone(options), nats.Timeout(patience), nats.NoReconnect(),
+	options = append(slices.Clone(options), nats.Timeout(testTimeout), nats.NoReconnect(),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { refused <- err }))
 	nc, err := nats.Connect(server.URL(), options...)
 	if err != nil {
-		return plainWords(err)
+		return stableError(err)
 	}
 	defer nc.Close()
 	sub, err := nc.SubscribeSync(">")
 	if err != nil {
 		return err.Error()
 	}
-	if err := errors.Join(nc.Publish("a", make([]byte, 100_000)), nc.FlushTimeout(patience)); err != nil {
+	if err := errors.Join(nc.Publish("a", make([]byte, 100_000)), nc.FlushTimeout(testTimeout)); err != nil {
 		return err.Error()
 	}
 	secure := "in clear"
@@ -136,26 +136,27 @@ func useTLS(server *broker.Server, options []nats.Option) string {
 	return secure + ", " + got
 }
 
-// plainWords is an error without what differs from run to run.
-func plainWords(err error) string {
+// stableError returns an error text that is the same in every run.
+func stableError(err error) string {
 	var op *net.OpError
 	if errors.As(err, &op) || errors.Is(err, io.EOF) || strings.Contains(err.Error(), "EOF") || errors.Is(err, nats.ErrAuthorization) {
-		return "refused" // by an error, an alert, a reset or an end, which is a matter of time
+		return "refused" // timing decides between -ERR, a TLS alert, a reset and EOF
 	}
 	return err.Error()
 }
 
-// talkPlain says something without TLS, and returns what the server says until it closes the connection,
-// but of INFO only what is about TLS. It waits for the end only if it is to come.
-func talkPlain(server *broker.Server, text string, ends bool) string {
+// exchangePlain sends text without TLS and returns the response, with INFO reduced to its TLS and auth
+// fields. If wantClose is set, it waits for the server to close the connection. Otherwise it waits only
+// briefly.
+func exchangePlain(server *broker.Server, text string, wantClose bool) string {
 	nc, err := net.Dial("tcp", server.Addr)
 	if err != nil {
 		return err.Error()
 	}
 	defer nc.Close()
 	wait := time.Second
-	if ends {
-		wait = patience
+	if wantClose {
+		wait = testTimeout
 	}
 	if err := nc.SetDeadline(time.Now().Add(wait)); err != nil {
 		return err.Error()
@@ -163,33 +164,33 @@ func talkPlain(server *broker.Server, text string, ends bool) string {
 	if _, err := io.WriteString(nc, text); err != nil {
 		return err.Error()
 	}
-	var said []string
+	var response []string
 	r := bufio.NewReader(nc)
 	for {
 		line, err := r.ReadString('\n')
 		if strings.HasPrefix(line, "INFO ") {
-			said = append(said, "INFO")
+			response = append(response, "INFO")
 			for _, field := range []string{"tls_required", "tls_verify", "tls_available", "auth_required"} {
 				if strings.Contains(line, `"`+field+`":true`) {
-					said[len(said)-1] += " " + field
+					response[len(response)-1] += " " + field
 				}
 			}
 			line = ""
 		}
 		if line != "" {
-			said = append(said, line)
+			response = append(response, line)
 		}
 		var timeout net.Error
 		if errors.As(err, &timeout) && timeout.Timeout() {
-			return fmt.Sprintf("%q, and waits", said)
+			return fmt.Sprintf("%q, still open", response)
 		}
 		if err != nil {
-			return fmt.Sprintf("%q, and the end", said)
+			return fmt.Sprintf("%q, closed", response)
 		}
 	}
 }
 
-// TestMeshTLS has servers of both kinds, all with certificates, be one cluster.
+// TestMeshTLS forms mixed clusters over TLS routes.
 func TestMeshTLS(t *testing.T) {
 	t.Parallel()
 	a := authority(t)

@@ -13,7 +13,7 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// traceConfig has accounts that share subjects, and a user who may not do everything.
+// traceConfig defines accounts with imports and exports, and a restricted user.
 const traceConfig = `
 accounts {
   A {
@@ -39,8 +39,8 @@ accounts {
 no_auth_user: a
 `
 
-// TestMessageTrace has messages traced, and compares what is told, and who gets them, with what a mesh of
-// nats-servers does.
+// TestMessageTrace publishes traced messages, and compares the trace events and deliveries with those of a
+// nats-server mesh.
 func TestMessageTrace(t *testing.T) {
 	t.Parallel()
 	want := allTraces(t, "nn")
@@ -54,8 +54,8 @@ func TestMessageTrace(t *testing.T) {
 	})
 }
 
-// allTraces returns what becomes of messages that are published at the first of two servers. A nats-server
-// loses a trace now and then, one of several ten thousand, so there is another try.
+// allTraces returns the result of traceMessages. It retries on meshes with a nats-server, which loses about
+// one trace in tens of thousands.
 func allTraces(t *testing.T, kinds string) []string {
 	t.Helper()
 	for range 3 {
@@ -70,14 +70,15 @@ func allTraces(t *testing.T, kinds string) []string {
 	return nil
 }
 
-// traceMessages returns what becomes of the messages, and whether that is all.
+// traceMessages publishes on a two-node mesh and returns the traces and deliveries. It reports false if a
+// trace is missing.
 func traceMessages(t *testing.T, kinds string) (notes []string, ok bool) {
-	m := startMesh(t, mesh.Options{Kinds: kinds, Shoal: subject(), SharedConfig: traceConfig})
+	m := startMesh(t, mesh.Options{Kinds: kinds, Shoal: underTest(), SharedConfig: traceConfig})
 	client := func(server int, user string, more ...nats.Option) *nats.Conn {
 		return connectNode(t, m.Nodes[server], append(more, nats.UserInfo(user, user), nats.Name(user))...)
 	}
-	traces, heard := make(chan *nats.Msg, 100), make(chan string, 100)
-	refused := nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { heard <- err.Error() })
+	traces, received := make(chan *nats.Msg, 100), make(chan string, 100)
+	refused := nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { received <- err.Error() })
 	a, p, b, mute := client(0, "a"), client(0, "p", refused), client(0, "b"), client(0, "a", nats.NoEcho())
 	far := client(1, "a")
 	c, d := client(0, "c"), client(0, "d")
@@ -86,7 +87,7 @@ func traceMessages(t *testing.T, kinds string) (notes []string, ok bool) {
 		t.Helper()
 		_, err := nc.QueueSubscribe(subject, queue, func(m *nats.Msg) {
 			hop := m.Header.Get("Nats-Trace-Hop")
-			heard <- strings.TrimSpace(fmt.Sprintf("%s gets %s %s %s %s", who, m.Subject, m.Data, m.Header.Get("A"), hop))
+			received <- strings.TrimSpace(fmt.Sprintf("%s gets %s %s %s %s", who, m.Subject, m.Data, m.Header.Get("A"), hop))
 		})
 		must(t, err)
 	}
@@ -98,7 +99,7 @@ func traceMessages(t *testing.T, kinds string) (notes []string, ok bool) {
 	listen(p, "p", "x.>", "")
 	listen(mute, "mute", "x.mute", "")
 	listen(far, "far", "x.*", "")
-	listen(far, "far", "x.1", "") // a second one of the same client
+	listen(far, "far", "x.1", "") // a second match for the same client
 	listen(far, "far", "q", "workers")
 	listen(far, "far", "svc", "")
 	listen(far, "far", "open.svc.*", "")
@@ -164,12 +165,12 @@ func traceMessages(t *testing.T, kinds string) (notes []string, ok bool) {
 			}
 		}
 		must(t, test.from.PublishMsg(message))
-		must(t, test.from.FlushTimeout(patience))
+		must(t, test.from.FlushTimeout(testTimeout))
 		var note []string
 		for range test.traces {
 			select {
 			case m := <-traces:
-				note = append(note, told(t, m)...)
+				note = append(note, traceLines(t, m)...)
 			case <-time.After(10 * time.Second):
 				t.Logf("%s: %d: a trace is missing", kinds, i)
 				return nil, false
@@ -177,29 +178,29 @@ func traceMessages(t *testing.T, kinds string) (notes []string, ok bool) {
 		}
 		for range test.copies {
 			select {
-			case copied := <-heard:
+			case copied := <-received:
 				note = append(note, copied)
-			case <-time.After(patience):
-				t.Fatalf("%d: %s does not get to everybody", i, test.subject)
+			case <-time.After(testTimeout):
+				t.Fatalf("%d: %s did not reach all subscribers", i, test.subject)
 			}
 		}
 		slices.Sort(note)
 		notes = append(notes, fmt.Sprintf("%d: %s\n%s", i, test.subject, strings.Join(note, "\n")))
 	}
 	flushAll(t, a, p, b, mute, far, c, d, farC, farD)
-	for len(traces)+len(heard) > 0 {
+	for len(traces)+len(received) > 0 {
 		select {
 		case m := <-traces:
 			t.Errorf("one trace too many: %s", m.Data)
-		case m := <-heard:
+		case m := <-received:
 			t.Errorf("one message too many: %s", m)
 		}
 	}
 	return notes, true
 }
 
-// told returns what a trace tells, line by line.
-func told(t *testing.T, m *nats.Msg) (lines []string) {
+// traceLines formats a trace as comparable lines.
+func traceLines(t *testing.T, m *nats.Msg) (lines []string) {
 	t.Helper()
 	var trace struct {
 		Server, Request map[string]any
@@ -216,9 +217,10 @@ func told(t *testing.T, m *nats.Msg) (lines []string) {
 		}
 		delete(trace.Server, key)
 	}
-	delete(trace.Server, "feature_flags") // of JetStream
+	delete(trace.Server, "feature_flags") // JetStream only
 	if header := trace.Request["header"].(map[string]any); strings.HasPrefix(fmt.Sprint(header["Nats-Trace-Dest"]), "[_R_.") {
-		// It has come to the account of a service, by subjects and with a round trip that are not always the same.
+		// The message crossed into a service's account. Its reply subject and round-trip time vary between
+		// runs.
 		header["Nats-Trace-Dest"], header["Nats-Request-Info"], trace.Request["msgsize"] = "a reply subject", "", 0
 	}
 	lines = append(lines, fmt.Sprint(where, " is ", trace.Server), fmt.Sprint(where, " got ", trace.Request),
@@ -230,7 +232,7 @@ func told(t *testing.T, m *nats.Msg) (lines []string) {
 			}
 			delete(e, key)
 		}
-		lines = append(lines, fmt.Sprint(where, " tells ", e))
+		lines = append(lines, fmt.Sprint(where, " event ", e))
 	}
 	if trace.Events[0]["type"] != "in" {
 		t.Errorf("%s: the first event is %v", where, trace.Events[0])

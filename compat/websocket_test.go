@@ -18,10 +18,10 @@ import (
 	"shoal/compat/internal/browser"
 )
 
-// pagePatience bounds what happens in a browser, which takes a few seconds.
-const pagePatience = 2 * time.Minute
+// pageTimeout limits the work in a browser tab, which normally takes a few seconds.
+const pageTimeout = 2 * time.Minute
 
-// webSocket has a server serve WebSocket clients, with more settings in the block.
+// webSocket returns settings that enable WebSocket, with more added to the websocket block.
 func webSocket(more string) broker.Settings {
 	settings := broker.Settings{}
 	settings.AddConfig("websocket { port: -1, no_tls: true, " + more + " }\n")
@@ -34,20 +34,20 @@ func TestWebSocketClients(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			compareRuns(t, webSocket(more), func(t *testing.T, server *broker.Server, note func(string, ...any)) {
-				options := []nats.Option{nats.Timeout(patience), nats.Compression(more != "")}
+				options := []nats.Option{nats.Timeout(testTimeout), nats.Compression(more != "")}
 				nc, err := nats.Connect(server.WebSocket, options...)
 				must(t, err)
 				defer nc.Close()
 				note("TLS %v, %d discovered", nc.TLSRequired(), len(nc.DiscoveredServers()))
 				sub := subscribe(t, nc, "a.>")
-				data := make([]byte, 1<<18) // nats-server takes no more in a message that is compressed
+				data := make([]byte, 1<<18) // nats-server rejects larger compressed messages
 				for size := 1; size <= len(data); size *= 4 {
 					must(t, nc.Publish("a.b", data[:size]))
 				}
 				for size := 1; size <= len(data); size *= 4 {
 					note("%d", len(next(t, sub).Data))
 				}
-				_, err = nc.Request("nobody", nil, patience)
+				_, err = nc.Request("nobody", nil, testTimeout)
 				note("%v", err)
 			})
 		})
@@ -67,8 +67,7 @@ func TestNodeWebSocket(t *testing.T) {
 	}
 }
 
-// newBrowser runs a browser until the end of the test. Without one the test is skipped, but not where CI
-// runs.
+// newBrowser runs a browser until the test ends. It skips the test if no browser is installed, except in CI.
 func newBrowser(t *testing.T) *browser.Browser {
 	t.Helper()
 	if _, err := browser.Find(); err != nil {
@@ -83,8 +82,8 @@ func newBrowser(t *testing.T) *browser.Browser {
 	return b
 }
 
-// startBrowser runs a browser until the end of the test, and a site that has the programs for JavaScript.
-// The site gives every visitor the cookies.
+// startBrowser starts a browser and a web server for the JavaScript programs. The web server sets the cookies
+// on every response.
 func startBrowser(t *testing.T, cookies ...*http.Cookie) (*browser.Browser, *httptest.Server) {
 	t.Helper()
 	b := newBrowser(t)
@@ -100,10 +99,10 @@ func startBrowser(t *testing.T, cookies ...*http.Cookie) (*browser.Browser, *htt
 	return b, site
 }
 
-// evaluate evaluates an expression in a new tab with the page that has the programs.
+// evaluate opens the programs' page in a new tab and evaluates an expression.
 func evaluate(t *testing.T, b *browser.Browser, site *httptest.Server, expression string, result any) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), pagePatience)
+	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 	defer cancel()
 	page, err := b.Open(ctx, site.URL+"/browser.html")
 	must(t, err)
@@ -124,16 +123,16 @@ func TestBrowser(t *testing.T) {
 		}
 	}
 	compareRuns(t, webSocket(""), programs)
-	// nats-server closes the connection when a compressed message has one of max_payload in it.
-	plain := observe(t, subject(), webSocket(""), programs)
-	if got := observe(t, subject(), webSocket("compression: true"), programs); !slices.Equal(got, plain) {
+	// Compare shoal with itself, because nats-server closes the connection on a compressed message of size
+	// max_payload.
+	plain := observe(t, underTest(), webSocket(""), programs)
+	if got := observe(t, underTest(), webSocket("compression: true"), programs); !slices.Equal(got, plain) {
 		t.Errorf("with compression the program observed\n%s\ninstead of\n%s", lines(got), lines(plain))
 	}
 }
 
-// TestBrowserIsKnown checks who may connect from a page: one that has cookies with a user and password, and
-// none of another origin.
-func TestBrowserIsKnown(t *testing.T) {
+// TestBrowserAuthentication checks authentication by cookies and the refusal of other origins.
+func TestBrowserAuthentication(t *testing.T) {
 	b, site := startBrowser(t, &http.Cookie{Name: "u", Value: "page", HttpOnly: true}, &http.Cookie{Name: "p", Value: "s3cret", HttpOnly: true})
 	const connect = "nats.wsconnect({ servers: %q, reconnect: false }).then((c) => c.close()).then(() => 'connected', (e) => e.name)"
 	users := "authorization { users: [ { user: page, password: s3cret, allowed_connection_types: [WEBSOCKET] } ] }\n"
@@ -157,7 +156,7 @@ func TestBrowserIsKnown(t *testing.T) {
 	}
 }
 
-// TestWebSocketMesh has WebSocket clients of a mixed cluster find the ports for them, and only those.
+// TestWebSocketMesh checks that WebSocket clients of a mixed cluster discover exactly the WebSocket ports.
 func TestWebSocketMesh(t *testing.T) {
 	t.Parallel()
 	start := func(kind broker.Kind, arguments ...string) *broker.Server {
@@ -173,11 +172,11 @@ func TestWebSocketMesh(t *testing.T) {
 	must(t, err)
 	routes := "nats://127.0.0.1:" + port
 	oracle := start(broker.Oracle, "--cluster", routes)
-	one := start(subject(), "--cluster", "nats://127.0.0.1:-1", "--routes", routes)
-	two := start(subject(), "--cluster", "nats://127.0.0.1:-1", "--routes", routes)
+	one := start(underTest(), "--cluster", "nats://127.0.0.1:-1", "--routes", routes)
+	two := start(underTest(), "--cluster", "nats://127.0.0.1:-1", "--routes", routes)
 	all := []*broker.Server{oracle, one, two}
 	for _, server := range all {
-		nc, err := nats.Connect(server.WebSocket, nats.Timeout(patience))
+		nc, err := nats.Connect(server.WebSocket, nats.Timeout(testTimeout))
 		must(t, err)
 		defer nc.Close()
 		var want []string

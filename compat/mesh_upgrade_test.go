@@ -29,8 +29,8 @@ const (
 	pageSeedC = "gnatsd -D -p 4444 -cluster nats://localhost:6444 -routes nats://localhost:6222"
 )
 
-// page holds what is the same for all its commands: where the ports really are, since the printed
-// ones may be taken.
+// page runs the commands of the documentation page. It maps the documented ports, which may be in use, to
+// free ports.
 type page struct {
 	t     *testing.T
 	ports map[string]string
@@ -46,7 +46,7 @@ func newPage(t *testing.T) *page {
 	return p
 }
 
-// substitute puts real ports in the place of printed ones.
+// substitute replaces the documented ports in text with the real ones.
 func (p *page) substitute(text string) string {
 	return regexp.MustCompile(`\b[46]\d{3}\b`).ReplaceAllStringFunc(text, func(port string) string { return p.ports[port] })
 }
@@ -59,7 +59,7 @@ type pageServer struct {
 	done bool
 }
 
-// start types a command. It returns when the server is ready.
+// start runs a documented command and returns when the server is ready.
 func (p *page) start(kind broker.Kind, command string) *pageServer {
 	p.t.Helper()
 	words := strings.Fields(p.substitute(command))
@@ -84,29 +84,29 @@ func (p *page) start(kind broker.Kind, command string) *pageServer {
 	return s
 }
 
-// interrupt presses Ctrl+C.
+// interrupt sends SIGINT, as Ctrl+C does, and waits for the server to exit.
 func (s *pageServer) interrupt() {
 	s.page.t.Helper()
 	s.done = true
 	if err := s.Signal(os.Interrupt); err != nil {
 		s.page.t.Error(err)
 	}
-	if err := s.WaitStopped(meshPatience); err != nil {
+	if err := s.WaitStopped(meshTimeout); err != nil {
 		s.page.t.Error(err)
 	}
 }
 
-// watchers are clients like nats-sub: they subscribe to everything and know one server.
+// pageClients are clients like nats-sub: they subscribe to everything and start with one server URL.
 type pageClients struct {
-	page    *page
-	clients []*nats.Conn
-	heard   []atomic.Int64
+	page     *page
+	clients  []*nats.Conn
+	received []atomic.Int64
 }
 
 // subscribe runs nats-sub -s nats://localhost:4222 ">" a number of times.
 func (p *page) subscribe(count int) *pageClients {
 	p.t.Helper()
-	c := &pageClients{page: p, heard: make([]atomic.Int64, count)}
+	c := &pageClients{page: p, received: make([]atomic.Int64, count)}
 	for i := range count {
 		nc, err := nats.Connect(p.substitute("nats://localhost:4222"), nats.MaxReconnects(-1),
 			nats.ReconnectWait(20*time.Millisecond), nats.ReconnectJitter(10*time.Millisecond, 0), nats.Timeout(10*time.Second))
@@ -114,19 +114,18 @@ func (p *page) subscribe(count int) *pageClients {
 		p.t.Cleanup(nc.Close)
 		_, err = nc.Subscribe(">", func(m *nats.Msg) {
 			if m.Subject == "hello" {
-				c.heard[i].Add(1)
+				c.received[i].Add(1)
 			}
 		})
 		must(p.t, err)
-		must(p.t, nc.FlushTimeout(meshPatience))
+		must(p.t, nc.FlushTimeout(meshTimeout))
 		c.clients = append(c.clients, nc)
 	}
 	return c
 }
 
-// know waits until all clients know exactly the servers on these ports, besides the one they were
-// told of in the first place.
-func (c *pageClients) know(ports ...string) {
+// awaitServers waits until every client knows exactly the servers on these ports, plus its initial server.
+func (c *pageClients) awaitServers(ports ...string) {
 	c.page.t.Helper()
 	first := c.page.ports["4222"]
 	var want []string
@@ -137,7 +136,7 @@ func (c *pageClients) know(ports ...string) {
 	want = slices.Compact(want)
 	for _, nc := range c.clients {
 		var got []string
-		err := mesh.Poll(meshPatience, func() error {
+		err := mesh.Poll(meshTimeout, func() error {
 			got = []string{first}
 			for _, url := range nc.Servers() {
 				got = append(got, url[strings.LastIndexByte(url, ':')+1:])
@@ -154,9 +153,9 @@ func (c *pageClients) know(ports ...string) {
 	}
 }
 
-// move waits until all clients are connected to servers on these ports, and returns how many are
-// on each.
-func (c *pageClients) move(ports ...string) map[string]int {
+// awaitConnected waits until every client is connected to one of these ports, and returns the number of
+// clients per port.
+func (c *pageClients) awaitConnected(ports ...string) map[string]int {
 	c.page.t.Helper()
 	counts := map[string]int{}
 	for _, nc := range c.clients {
@@ -174,26 +173,26 @@ func (c *pageClients) move(ports ...string) map[string]int {
 	return counts
 }
 
-// hear publishes on each of the servers until all clients have heard it, and then once more, which
-// they have to hear once.
-func (c *pageClients) hear(ports ...string) {
+// checkDelivery publishes on each port until all clients receive a message. It then checks that further
+// messages arrive exactly once.
+func (c *pageClients) checkDelivery(ports ...string) {
 	c.page.t.Helper()
 	for _, port := range ports {
 		nc, err := nats.Connect(c.page.substitute("nats://localhost:"+port), nats.NoReconnect(), nats.Timeout(10*time.Second))
 		must(c.page.t, err)
 		c.clear()
-		awaitTrue(c.page.t, "all clients to hear what is published on "+port, func() bool {
-			if nc.Publish("hello", nil) != nil || nc.FlushTimeout(meshPatience) != nil {
+		awaitTrue(c.page.t, "all clients to receive a message from port "+port, func() bool {
+			if nc.Publish("hello", nil) != nil || nc.FlushTimeout(meshTimeout) != nil {
 				return false
 			}
-			for i := range c.heard {
-				if c.heard[i].Load() == 0 {
+			for i := range c.received {
+				if c.received[i].Load() == 0 {
 					return false
 				}
 			}
 			return true
 		})
-		// What was published for those that had not heard has arrived when a request to each has.
+		// A request to each client flushes the earlier messages.
 		c.settle(nc)
 		c.clear()
 		const messages = 10
@@ -201,8 +200,8 @@ func (c *pageClients) hear(ports ...string) {
 			must(c.page.t, nc.Publish("hello", nil))
 		}
 		c.settle(nc)
-		for i := range c.heard {
-			if got := c.heard[i].Load(); got != messages {
+		for i := range c.received {
+			if got := c.received[i].Load(); got != messages {
 				c.page.t.Errorf("a client on %s heard %d of %d messages published on %s",
 					c.clients[i].ConnectedUrl(), got, messages, c.page.ports[port])
 			}
@@ -212,8 +211,8 @@ func (c *pageClients) hear(ports ...string) {
 }
 
 func (c *pageClients) clear() {
-	for i := range c.heard {
-		c.heard[i].Store(0)
+	for i := range c.received {
+		c.received[i].Store(0)
 	}
 }
 
@@ -224,8 +223,8 @@ func (c *pageClients) settle(nc *nats.Conn) {
 		subject := fmt.Sprintf("ping.%d.%s", i, nats.NewInbox())
 		sub, err := client.Subscribe(subject, func(m *nats.Msg) { _ = m.Respond(nil) })
 		must(c.page.t, err)
-		must(c.page.t, client.FlushTimeout(meshPatience))
-		err = mesh.Poll(meshPatience, func() error {
+		must(c.page.t, client.FlushTimeout(meshTimeout))
+		err = mesh.Poll(meshTimeout, func() error {
 			_, err := nc.Request(subject, nil, time.Second)
 			return err
 		})
@@ -233,15 +232,14 @@ func (c *pageClients) settle(nc *nats.Conn) {
 			c.page.t.Fatal(err)
 		}
 		must(c.page.t, sub.Unsubscribe())
-		must(c.page.t, client.FlushTimeout(meshPatience))
+		must(c.page.t, client.FlushTimeout(meshTimeout))
 	}
 }
 
-// TestUpgradePage follows the page: two servers, a temporary third one, and then the upgrade of one
-// after the other, from one kind of server to another. The page names no cluster, so nats-servers
-// are busy with names for a while when one comes.
+// TestUpgradePage follows the page: it starts two servers and a temporary third, then replaces the first two
+// in turn. The page sets no cluster name, so nats-servers renegotiate the name whenever a server joins.
 func TestUpgradePage(t *testing.T) {
-	shoal := subject()
+	shoal := underTest()
 	for _, test := range []struct {
 		name             string
 		old, temporary   broker.Kind
@@ -259,48 +257,48 @@ func TestUpgradePage(t *testing.T) {
 			const clients = 24
 
 			a := p.start(test.old, pageA)
-			complaint := regexp.MustCompile(p.substitute(
+			dialError := regexp.MustCompile(p.substitute(
 				`Error trying to connect to route.*: dial tcp \S+:6333: connect: connection refused`))
-			awaitTrue(t, "the warning of A", func() bool { return complaint.MatchString(a.Log()) })
+			awaitTrue(t, "the warning of A", func() bool { return dialError.MatchString(a.Log()) })
 			b := p.start(test.old, pageB)
 			c := p.subscribe(clients)
-			c.know("4333")
-			c.hear("4222", "4333")
+			c.awaitServers("4333")
+			c.checkDelivery("4222", "4333")
 
 			temporary := p.start(test.temporary, pageT)
-			c.know("4333", "4444")
-			c.hear("4222", "4333", "4444")
+			c.awaitServers("4333", "4444")
+			c.checkDelivery("4222", "4333", "4444")
 
 			a.interrupt()
-			counts := c.move("4333", "4444")
+			counts := c.awaitConnected("4333", "4444")
 			if t.Logf("the clients of A went to %v", counts); len(counts) != 2 && test.wantEvenlySpread {
 				t.Errorf("all clients of A went to the same server: %v", counts)
 			}
-			c.hear("4333", "4444")
+			c.checkDelivery("4333", "4444")
 			a = p.start(test.new, pageA)
-			c.know("4333", "4444")
-			c.hear("4222", "4333", "4444")
+			c.awaitServers("4333", "4444")
+			c.checkDelivery("4222", "4333", "4444")
 
 			b.interrupt()
-			t.Logf("then they were on %v", c.move("4222", "4444"))
-			c.hear("4222", "4444")
+			t.Logf("then they were on %v", c.awaitConnected("4222", "4444"))
+			c.checkDelivery("4222", "4444")
 			b = p.start(test.new, pageB)
-			c.know("4333", "4444")
-			c.hear("4222", "4333", "4444")
+			c.awaitServers("4333", "4444")
+			c.checkDelivery("4222", "4333", "4444")
 
 			temporary.interrupt()
-			t.Logf("in the end they were on %v", c.move("4222", "4333"))
-			c.know("4333")
-			c.hear("4222", "4333")
+			t.Logf("in the end they were on %v", c.awaitConnected("4222", "4333"))
+			c.awaitServers("4333")
+			c.checkDelivery("4222", "4333")
 			b.interrupt()
 			a.interrupt()
 		})
 	}
 }
 
-// TestSeedServersPage is the page's second example, in which all know only the first server.
+// TestSeedServersPage follows the page's second example, in which all servers know only the seed.
 func TestSeedServersPage(t *testing.T) {
-	shoal := subject()
+	shoal := underTest()
 	for name, kinds := range map[string][3]broker.Kind{
 		"shoal":            {shoal, shoal, shoal},
 		"a nats-server":    {broker.Oracle, shoal, shoal},
@@ -317,11 +315,11 @@ func TestSeedServersPage(t *testing.T) {
 				starting.Go(func() { p.start(kinds[i+1], command) })
 			}
 			starting.Wait()
-			c.know("4333", "4444")
-			c.hear("4222", "4333", "4444")
-			// B and C have a route of their own: messages pass over one route only.
+			c.awaitServers("4333", "4444")
+			c.checkDelivery("4222", "4333", "4444")
+			// Delivery proves a direct route between B and C, because a message crosses only one route.
 			far := p.subscribeOn("4333")
-			far.hear("4444")
+			far.checkDelivery("4444")
 		})
 	}
 }
@@ -332,10 +330,10 @@ func (p *page) subscribeOn(port string) *pageClients {
 	nc, err := nats.Connect(p.substitute("nats://localhost:"+port), nats.NoReconnect(), nats.Timeout(10*time.Second))
 	must(p.t, err)
 	p.t.Cleanup(nc.Close)
-	c := &pageClients{page: p, clients: []*nats.Conn{nc}, heard: make([]atomic.Int64, 1)}
-	_, err = nc.Subscribe("hello", func(*nats.Msg) { c.heard[0].Add(1) })
+	c := &pageClients{page: p, clients: []*nats.Conn{nc}, received: make([]atomic.Int64, 1)}
+	_, err = nc.Subscribe("hello", func(*nats.Msg) { c.received[0].Add(1) })
 	must(p.t, err)
-	must(p.t, nc.FlushTimeout(meshPatience))
+	must(p.t, nc.FlushTimeout(meshTimeout))
 	return c
 }
 

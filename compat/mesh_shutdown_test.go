@@ -12,8 +12,8 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshCrash kills a node. Others forget its addresses and its clients' interest at once, and
-// when it is there again everything is as before.
+// TestMeshCrash kills a node. Its peers must drop its addresses and interest immediately, and the mesh must
+// recover when it restarts.
 func TestMeshCrash(t *testing.T) {
 	for _, test := range []struct {
 		kinds  string
@@ -52,7 +52,7 @@ func TestMeshCrash(t *testing.T) {
 			}
 			settle(t, m, clients...)
 			for _, nc := range clients {
-				_, err := nc.Request("doomed.7", nil, stall)
+				_, err := nc.Request("doomed.7", nil, stallTimeout)
 				must(t, err)
 			}
 
@@ -61,7 +61,7 @@ func TestMeshCrash(t *testing.T) {
 			for i, nc := range clients {
 				for j := range 100 {
 					subject := fmt.Sprintf("doomed.%d", j)
-					if err := mesh.Poll(stall, func() error { return wantNoResponders(nc, subject) }); err != nil {
+					if err := mesh.Poll(stallTimeout, func() error { return wantNoResponders(nc, subject) }); err != nil {
 						t.Fatalf("%s: %v", nodes[i], err)
 					}
 				}
@@ -92,14 +92,14 @@ func TestMeshCrash(t *testing.T) {
 func awaitAddresses(t *testing.T, watchers []*mesh.Watcher, nodes []*mesh.Node) {
 	t.Helper()
 	for _, w := range watchers {
-		if err := w.Await(meshPatience, mesh.Addresses(nodes)); err != nil {
+		if err := w.Await(meshTimeout, mesh.Addresses(nodes)); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// TestMeshStop has a node end in an orderly way, by SIGTERM and by SIGINT. Its clients are gone at
-// once, and others forget it.
+// TestMeshStop stops a node with SIGTERM or SIGINT. Its clients are disconnected immediately, and its peers
+// remove it.
 func TestMeshStop(t *testing.T) {
 	for _, test := range []struct {
 		kinds string
@@ -120,10 +120,10 @@ func TestMeshStop(t *testing.T) {
 			own := watch(t, victim)
 			awaitAddresses(t, append(watchers, own), m.Nodes)
 			must(t, test.stop(victim))
-			awaitTrue(t, "the end of the client", own.Ended)
+			awaitTrue(t, "the client to be disconnected", own.Ended)
 			awaitAddresses(t, watchers, nodes)
 			if info, _ := own.Last(); isShoal(victim) {
-				// nats-server may tell its clients last of something in between.
+				// The last INFO from nats-server may show an intermediate state.
 				if got, want := fmt.Sprint(info.ConnectURLs), fmt.Sprint(mesh.Addresses(nodes)); got != want {
 					t.Errorf("clients of the node that stops are told to go to %s instead of %s", got, want)
 				}
@@ -134,9 +134,9 @@ func TestMeshStop(t *testing.T) {
 	}
 }
 
-// TestMeshLameDuck has a node leave slowly. Others withdraw its address at once, though it goes on
-// to work; its clients are told, and get closed after a while; it ends well, whatever SIGTERM says.
-// Only shoal sees to it that in the meantime others do the work that they can do.
+// TestMeshLameDuck puts a node in lame duck mode. Its peers withdraw its address immediately, although it
+// keeps serving. Its clients are notified and later disconnected. It exits cleanly even after a SIGTERM. Only
+// shoal also moves queue messages to members on other nodes.
 func TestMeshLameDuck(t *testing.T) {
 	const grace = time.Second
 	for _, test := range []struct {
@@ -161,15 +161,15 @@ func TestMeshLameDuck(t *testing.T) {
 			}
 			own := watch(t, victim)
 			awaitAddresses(t, append(watchers, own), m.Nodes)
-			work := startWork(t, m, nodes)
+			work := startWorkload(t, m, nodes)
 
-			// A responder that only this node has, and one that is everywhere.
+			// One queue group has a member only on the leaving node. The other has members on all nodes.
 			var closed atomic.Bool
 			leaving := connectNode(t, victim, nats.DisconnectErrHandler(func(*nats.Conn, error) { closed.Store(true) }))
 			answer := func(request *nats.Msg) { _ = request.Respond(nil) }
 			_, err := leaving.QueueSubscribe("leaving", "group", answer)
 			must(t, err)
-			var answers atomic.Int64 // of the node that leaves, to requests that any node can answer
+			var answers atomic.Int64 // responses from the leaving node to "everywhere"
 			_, err = leaving.QueueSubscribe("everywhere", "group", func(request *nats.Msg) {
 				answers.Add(1)
 				_ = request.Respond(nil)
@@ -181,33 +181,33 @@ func TestMeshLameDuck(t *testing.T) {
 				must(t, err)
 			}
 			settle(t, m, append(clients, leaving)...)
-			_, err = clients[0].Request("leaving", nil, stall)
+			_, err = clients[0].Request("leaving", nil, stallTimeout)
 			must(t, err)
 
 			must(t, victim.Signal(syscall.SIGUSR2))
 			for i, w := range watchers {
-				if err := w.Await(meshPatience, mesh.Addresses(nodes)); err != nil {
+				if err := w.Await(meshTimeout, mesh.Addresses(nodes)); err != nil {
 					t.Errorf("%s: %v", nodes[i], err)
 				}
 			}
-			awaitTrue(t, "the client to be told", func() bool { info, _ := own.Last(); return info.LameDuck })
-			if err := own.Await(meshPatience, mesh.Addresses(nodes)); err != nil {
+			awaitTrue(t, "the lame duck INFO", func() bool { info, _ := own.Last(); return info.LameDuck })
+			if err := own.Await(meshTimeout, mesh.Addresses(nodes)); err != nil {
 				t.Errorf("a client of the node that leaves: %v", err)
 			}
 			must(t, victim.Signal(syscall.SIGTERM))
-			// What nobody else can answer goes to the node as long as it can.
-			if _, err := clients[0].Request("leaving", nil, soon); err != nil && !closed.Load() {
+			// Requests with no other responder go to the leaving node while its client is connected.
+			if _, err := clients[0].Request("leaving", nil, replyTimeout); err != nil && !closed.Load() {
 				t.Errorf("a request that only the node that leaves can answer: %v", err)
 			}
-			const some = 200
+			const warmUpRequests = 200
 			failures, requests, late := 0, 0, int64(0)
 			for !closed.Load() {
 				before := answers.Load()
-				if _, err := clients[requests%len(clients)].Request("everywhere", nil, soon); err != nil {
+				if _, err := clients[requests%len(clients)].Request("everywhere", nil, replyTimeout); err != nil {
 					failures++
 					t.Logf("request %d: %v", requests, err)
 				}
-				if requests++; requests > some {
+				if requests++; requests > warmUpRequests {
 					late += answers.Load() - before
 				}
 			}
@@ -218,14 +218,14 @@ func TestMeshLameDuck(t *testing.T) {
 			if failures > 0 && isShoal(victim) {
 				t.Errorf("%d of %d requests failed", failures, requests)
 			}
-			must(t, victim.AwaitExit(meshPatience))
-			awaitTrue(t, "the end of the client", own.Ended)
-			if err := m.AwaitRoutes(meshPatience); err != nil {
+			must(t, victim.AwaitExit(meshTimeout))
+			awaitTrue(t, "the client to be disconnected", own.Ended)
+			if err := m.AwaitRoutes(meshTimeout); err != nil {
 				t.Error(err)
 			}
 			work.stop(t, m)
 			for i, nc := range clients {
-				if err := mesh.Poll(stall, func() error { return wantNoResponders(nc, "leaving") }); err != nil {
+				if err := mesh.Poll(stallTimeout, func() error { return wantNoResponders(nc, "leaving") }); err != nil {
 					t.Errorf("%s: %v", nodes[i], err)
 				}
 			}

@@ -16,40 +16,40 @@ import (
 	"shoal/compat/internal/mesh"
 )
 
-// TestMeshStranger has somebody do harm who reaches the cluster port and knows no secret: forged members that have the
-// names of the servers and are older, messages that unpack to very many bytes, and silent connections. Servers with
-// default settings and a password go on, and one that starts meanwhile finds the others.
-func TestMeshStranger(t *testing.T) {
+// TestMeshAttacker attacks the cluster port without credentials. It sends forged members that are older than
+// the real servers of the same name, decompression bombs and idle connections. Servers with a password and
+// default settings must keep working, and a restarted server must rejoin.
+func TestMeshAttacker(t *testing.T) {
 	m := startMesh(t, mesh.Options{Kinds: "sss", User: "cluster", Password: "never-told"})
 	late := m.Nodes[2]
 	must(t, late.Term())
-	must(t, mesh.Poll(meshPatience, func() error { return routesOf(m.Nodes[0], 1) }))
+	must(t, mesh.Poll(meshTimeout, func() error { return checkPeerCount(m.Nodes[0], 1) }))
 
-	stranger := newStranger(t)
+	attacker := newAttacker(t)
 	var attacks sync.WaitGroup
 	for _, n := range m.Nodes[:2] {
 		attacks.Go(func() {
 			for i := range 200 {
 				for _, name := range []string{m.Nodes[0].Name, m.Nodes[1].Name, fmt.Sprint("made-up-", i)} {
-					stranger.packet(n, forgedMember(name, n.Cluster, stranger.port(), i))
+					attacker.sendPacket(n, forgedMember(name, n.Cluster, attacker.port(), i))
 				}
-				stranger.packet(n, compressed(bytes.Repeat([]byte{0}, 1<<20)))
+				attacker.sendPacket(n, compressed(bytes.Repeat([]byte{0}, 1<<20)))
 			}
 		})
 		attacks.Go(func() {
 			for range 20 {
-				stranger.stream(t, n, "GOSSIP\r\n", compressed(bytes.Repeat([]byte{0}, 4<<20)))
-				stranger.stream(t, n, "GOSSIP 2\r\n\x00", compressed(bytes.Repeat([]byte{0}, 4<<20)))
+				attacker.sendStream(t, n, "GOSSIP\r\n", compressed(bytes.Repeat([]byte{0}, 4<<20)))
+				attacker.sendStream(t, n, "GOSSIP 2\r\n\x00", compressed(bytes.Repeat([]byte{0}, 4<<20)))
 			}
 			for i := range 300 {
-				stranger.silent(t, n, []string{"GOSSIP\r\nP", "GOSSIP 2\r\n", ""}[i%3])
+				attacker.openIdle(t, n, []string{"GOSSIP\r\nP", "GOSSIP 2\r\n", ""}[i%3])
 			}
 		})
 	}
 	attacks.Wait()
 	must(t, late.Start())
 	awaitMesh(t, m)
-	work := startWork(t, m, m.Nodes)
+	work := startWorkload(t, m, m.Nodes)
 	work.stop(t, m)
 	for _, n := range m.Nodes {
 		if log := n.Log(); strings.Count(log, "Refused packets") > 5 {
@@ -58,8 +58,8 @@ func TestMeshStranger(t *testing.T) {
 	}
 }
 
-// routesOf returns an error unless a node has routes to so many others.
-func routesOf(n *mesh.Node, want int) error {
+// checkPeerCount returns an error unless the node has want peers.
+func checkPeerCount(n *mesh.Node, want int) error {
 	peers, err := n.Peers()
 	if err == nil && len(peers) != want {
 		err = fmt.Errorf("%s has routes to %d others, not to %d", n, len(peers), want)
@@ -67,19 +67,19 @@ func routesOf(n *mesh.Node, want int) error {
 	return err
 }
 
-// stranger is somebody who reaches the cluster ports. It answers probes, as a member would.
-type stranger struct {
+// attacker can reach the cluster ports but has no credentials. It answers probes like a member.
+type attacker struct {
 	udp net.PacketConn
 
 	mu    sync.Mutex // guards conns
 	conns []net.Conn
 }
 
-func newStranger(t *testing.T) *stranger {
+func newAttacker(t *testing.T) *attacker {
 	t.Helper()
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
 	must(t, err)
-	s := &stranger{udp: udp}
+	a := &attacker{udp: udp}
 	var answering sync.WaitGroup
 	answering.Go(func() {
 		b := make([]byte, 64<<10)
@@ -88,7 +88,7 @@ func newStranger(t *testing.T) *stranger {
 			if err != nil {
 				return
 			}
-			// The answer to a ping repeats its number, of one to five bytes.
+			// An ack repeats the ping's sequence number, which takes one to five bytes.
 			if _, rest, ok := bytes.Cut(b[:n], []byte("SeqNo")); ok && len(rest) > 5 {
 				number := rest[:1+map[byte]int{0xcc: 1, 0xcd: 2, 0xce: 4}[rest[0]]]
 				answer := slices.Concat([]byte("\x02\x82\xa5SeqNo"), number, []byte("\xa7Payload\xa0"))
@@ -99,73 +99,73 @@ func newStranger(t *testing.T) *stranger {
 	t.Cleanup(func() {
 		udp.Close()
 		answering.Wait()
-		for _, nc := range s.conns {
+		for _, nc := range a.conns {
 			nc.Close()
 		}
 	})
-	return s
+	return a
 }
 
-func (s *stranger) port() int { return s.udp.LocalAddr().(*net.UDPAddr).Port }
+func (a *attacker) port() int { return a.udp.LocalAddr().(*net.UDPAddr).Port }
 
-// packet sends a message of gossip to a node.
-func (s *stranger) packet(n *mesh.Node, message []byte) {
+// sendPacket sends a gossip message to a node over UDP.
+func (a *attacker) sendPacket(n *mesh.Node, message []byte) {
 	to, err := net.ResolveUDPAddr("udp", n.ClusterAddr())
 	if err == nil {
-		_, _ = s.udp.WriteTo(labelled(message), to)
+		_, _ = a.udp.WriteTo(labelled(message), to)
 	}
 }
 
-// stream sends a message of gossip to a node over TCP, and waits until the node has closed the connection.
-func (s *stranger) stream(t *testing.T, n *mesh.Node, begin string, message []byte) {
+// sendStream sends a gossip message to a node over TCP and waits until the node closes the connection.
+func (a *attacker) sendStream(t *testing.T, n *mesh.Node, begin string, message []byte) {
 	nc, err := net.Dial("tcp", n.ClusterAddr())
 	if err != nil {
 		t.Error(err)
 		return
 	}
 	defer nc.Close()
-	_ = nc.SetDeadline(time.Now().Add(meshPatience))
+	_ = nc.SetDeadline(time.Now().Add(meshTimeout))
 	_, _ = nc.Write(append([]byte(begin), labelled(message)...))
 	_, _ = io.Copy(io.Discard, nc)
 }
 
-// silent opens a connection to a node that stays open until the end of the test.
-func (s *stranger) silent(t *testing.T, n *mesh.Node, begin string) {
+// openIdle opens a connection to a node and leaves it open until the test ends.
+func (a *attacker) openIdle(t *testing.T, n *mesh.Node, begin string) {
 	nc, err := net.Dial("tcp", n.ClusterAddr())
 	if err != nil {
 		t.Error(err)
 		return
 	}
 	_, _ = io.WriteString(nc, begin)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.conns = append(s.conns, nc)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.conns = append(a.conns, nc)
 }
 
 // labelled puts the label of shoal's gossip in front of a message.
 func labelled(message []byte) []byte { return append([]byte("\xf4\x06shoal2"), message...) }
 
-// forgedMember is the news that a member lives which was started a moment after 1970.
+// forgedMember returns an alive message for a member with a start time in 1970.
 func forgedMember(name, cluster string, port, number int) []byte {
-	tags := packed(map[string]any{"n": name, "c": cluster, "v": "0.1.0", "p": "1-1", "s": "a", "b": "1"})
-	news := packed(map[string]any{
+	tags := encodeMsgpack(map[string]any{"n": name, "c": cluster, "v": "0.1.0", "p": "1-1", "s": "a", "b": "1"})
+	news := encodeMsgpack(map[string]any{
 		"Incarnation": 1, "Node": fmt.Sprintf("N%055d", number), "Addr": []byte{127, 0, 0, 1}, "Port": port,
 		"Meta": append([]byte{255}, tags...), "Vsn": []byte{1, 5, 2, 2, 5, 5},
 	})
 	return append([]byte{4}, news...)
 }
 
-// compressed is a message that unpacks to b.
+// compressed returns a gossip message that decompresses to b.
 func compressed(b []byte) []byte {
 	var short bytes.Buffer
 	w := lzw.NewWriter(&short, lzw.LSB, 8)
 	_, _ = w.Write(b)
 	_ = w.Close()
-	return append([]byte{9}, packed(map[string]any{"Algo": 0, "Buf": short.Bytes()})...)
+	return append([]byte{9}, encodeMsgpack(map[string]any{"Algo": 0, "Buf": short.Bytes()})...)
 }
 
-// packed encodes a map of strings, bytes and numbers in the format that gossip uses.
-func packed(values map[string]any) []byte {
+// encodeMsgpack encodes a map of strings, bytes and numbers as MessagePack, which gossip uses.
+func encodeMsgpack(values map[string]any) []byte {
 	b := []byte{0x80 | byte(len(values))}
 	text := func(s string) { b = append(binary.BigEndian.AppendUint16(append(b, 0xda), uint16(len(s))), s...) }
 	for k, v := range values {
