@@ -12,7 +12,7 @@ import (
 	"shoal/node"
 )
 
-// listenerURLs returns the URLs at which somebody reaches a listener on host and port.
+// listenerURLs returns the URLs that reach a listener on host and port.
 func listenerURLs(scheme, host string, port int) []string {
 	hosts := node.ReachableHosts(host)
 	urls := make([]string, len(hosts))
@@ -22,7 +22,7 @@ func listenerURLs(scheme, host string, port int) []string {
 	return urls
 }
 
-// portOf returns the port that a listener was given.
+// portOf returns the port of a TCP address, or 0 for any other address.
 func portOf(addr net.Addr) int {
 	if tcp, ok := addr.(*net.TCPAddr); ok {
 		return tcp.Port

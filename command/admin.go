@@ -19,80 +19,81 @@ import (
 )
 
 const (
-	// longestOrder bounds the body of a request to the admin socket.
-	longestOrder = 64 << 10
-	// orderTime bounds what a request may take.
-	orderTime = 30 * time.Second
+	// maxRequestSize limits the body of a request to the admin socket.
+	maxRequestSize = 64 << 10
+	// commandTimeout limits the time that the server spends on one request.
+	commandTimeout = 30 * time.Second
 )
 
-// admin carries out what is asked over the admin socket.
+// admin executes the commands that arrive on the admin socket.
 type admin struct {
-	*monitored
+	*serverState
 	log *slog.Logger
-	// leave has the server leave as a lame duck, or stop now. It reports whether it is about to.
+	// leave starts lame duck mode, or stops the server if now is set. It reports whether the request was
+	// accepted.
 	leave func(now bool) bool
-	// reload has the server read its settings again, and returns in what they differ from those before.
+	// reload reads the settings again and returns the changes.
 	reload func(context.Context) ([]config.Change, error)
-	// gossipKeys returns the keys of gossip, none if there are only those made from the password.
+	// gossipKeys returns the gossip keys, except keys derived from the cluster password.
 	gossipKeys func() [][]byte
 }
 
-// The orders, and what is answered. An order that changes nothing is a GET request, others are POST.
+// Request and response bodies. Read-only commands use GET, and all others use POST.
 type (
-	joinOrder struct {
+	joinRequest struct {
 		Addrs []string `json:"addrs"`
 	}
-	leaveOrder struct {
-		Server string `json:"server,omitempty"` // name or ID; empty is the one that is asked
+	leaveRequest struct {
+		Server string `json:"server,omitempty"` // name or ID; empty means the server that receives the request
 		Now    bool   `json:"now"`
 	}
-	drainOrder struct {
+	drainRequest struct {
 		Server string `json:"server"` // name or ID
 		Force  bool   `json:"force"`
 	}
-	drainAnswer struct {
+	drainResponse struct {
 		ID     string `json:"id"`
 		Server string `json:"server"`
 	}
-	leaveAnswer struct {
+	leaveResponse struct {
 		Server      string `json:"server"`
 		Connections uint64 `json:"connections"`
 	}
-	reloadAnswer struct {
+	reloadResponse struct {
 		Changes []config.Change `json:"changes"`
 	}
-	rttAnswer struct {
+	rttResponse struct {
 		From      string `json:"from"`
 		To        string `json:"to"`
 		Estimated string `json:"estimated,omitempty"`
 	}
-	keyOrder struct {
+	keyRequest struct {
 		Key         []byte `json:"key,omitempty"`
 		Fingerprint string `json:"fingerprint,omitempty"`
 	}
-	keyAnswer struct {
+	keyResponse struct {
 		Fingerprint string `json:"fingerprint"`
 	}
-	orderError struct {
+	errorResponse struct {
 		Error string `json:"error"`
 	}
 )
 
-// handler serves the admin socket.
+// handler returns the HTTP handler for the admin socket.
 func (a *admin) handler() http.Handler {
 	mux := http.NewServeMux()
-	serve := func(pattern string, answer func(ctx context.Context, r *http.Request) (any, error)) {
+	serve := func(pattern string, handle func(ctx context.Context, r *http.Request) (any, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			ctx, cancel := context.WithTimeout(r.Context(), orderTime)
+			ctx, cancel := context.WithTimeout(r.Context(), commandTimeout)
 			defer cancel()
-			r.Body = http.MaxBytesReader(w, r.Body, longestOrder)
-			got, err := answer(ctx, r)
+			r.Body = http.MaxBytesReader(w, r.Body, maxRequestSize)
+			got, err := handle(ctx, r)
 			status := http.StatusOK
 			if err != nil {
-				status, got = http.StatusConflict, orderError{oneLine(err.Error())}
+				status, got = http.StatusConflict, errorResponse{oneLine(err.Error())}
 			}
 			if r.Method != http.MethodGet {
-				logOrder(a.log, r, err)
+				logCommand(a.log, r, err)
 			}
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(status)
@@ -101,37 +102,37 @@ func (a *admin) handler() http.Handler {
 	}
 	serve("GET /members", func(ctx context.Context, _ *http.Request) (any, error) { return a.members(ctx), nil })
 	serve("GET /rtt", a.rtt)
-	serve("POST /invite", a.invite) // for the log to tell of it
+	serve("POST /invite", a.invite) // POST, so that the request is logged
 	serve("POST /reload", func(ctx context.Context, _ *http.Request) (any, error) {
 		changes, err := a.reload(ctx)
-		return reloadAnswer{changes}, err
+		return reloadResponse{changes}, err
 	})
 	serve("POST /join", a.join)
 	serve("POST /leave", a.leaves)
 	serve("POST /drain", a.drain)
 	serve("POST /undrain", a.undrain)
 	serve("GET /keys", a.listKeys)
-	serve("POST /keys/install", a.changeKeys(func(ctx context.Context, k *membership.Keyring, o *keyOrder) error {
+	serve("POST /keys/install", a.changeKeys(func(ctx context.Context, k *membership.Keyring, o *keyRequest) error {
 		o.Fingerprint = membership.Fingerprint(o.Key)
 		return k.Install(ctx, o.Key)
 	}))
-	serve("POST /keys/use", a.changeKeys(func(ctx context.Context, k *membership.Keyring, o *keyOrder) error {
+	serve("POST /keys/use", a.changeKeys(func(ctx context.Context, k *membership.Keyring, o *keyRequest) error {
 		return k.Use(ctx, o.Fingerprint)
 	}))
-	serve("POST /keys/remove", a.changeKeys(func(ctx context.Context, k *membership.Keyring, o *keyOrder) error {
+	serve("POST /keys/remove", a.changeKeys(func(ctx context.Context, k *membership.Keyring, o *keyRequest) error {
 		return k.Remove(ctx, o.Fingerprint)
 	}))
 	return mux
 }
 
-func readOrder(r *http.Request, order any) error {
-	if err := json.NewDecoder(r.Body).Decode(order); err != nil {
+func decodeRequest(r *http.Request, req any) error {
+	if err := json.NewDecoder(r.Body).Decode(req); err != nil {
 		return fmt.Errorf("the order makes no sense: %w", err)
 	}
 	return nil
 }
 
-// errNoGossip is why a node has no members to do something with.
+// errNoGossip is returned by commands that need gossip when it is off.
 var errNoGossip = errors.New("this server does not gossip: it was started without --cluster, or with --no_gossip")
 
 func (a *admin) gossip() (*membership.Cluster, error) {
@@ -141,9 +142,10 @@ func (a *admin) gossip() (*membership.Cluster, error) {
 	return nil, errNoGossip
 }
 
-// find returns the ID and the name of a server of the cluster, given its name, its address for routes, its ID, or the
-// beginning of that, or else its name without a domain. A server that does not live counts only if there is no other.
-func (a *admin) find(text string) (id, name string, err error) {
+// findServer returns the ID and name of the cluster member that text identifies. text is a name, a route
+// address, an ID or an ID prefix; failing that, it is a name without its domain. Live members take
+// precedence.
+func (a *admin) findServer(text string) (id, name string, err error) {
 	type candidate struct {
 		id, name, addr string
 		lives          bool
@@ -165,9 +167,9 @@ func (a *admin) find(text string) (id, name string, err error) {
 	for _, r := range a.node.Routes() {
 		add(candidate{r.RemoteID, r.RemoteName, net.JoinHostPort(r.IP, strconv.Itoa(r.Port)), true})
 	}
-	const shortestID = 4
+	const minIDPrefix = 4
 	whole := func(c *candidate) bool {
-		return c.name == text || c.addr == text && text != "" || len(text) >= shortestID && strings.HasPrefix(c.id, text)
+		return c.name == text || c.addr == text && text != "" || len(text) >= minIDPrefix && strings.HasPrefix(c.id, text)
 	}
 	host := func(c *candidate) bool { return strings.HasPrefix(c.name, text+".") }
 	for _, matches := range [...]func(*candidate) bool{
@@ -196,11 +198,11 @@ func (a *admin) rtt(_ context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	from, fromName, err := a.find(r.FormValue("a"))
+	from, fromName, err := a.findServer(r.FormValue("a"))
 	if err != nil {
 		return nil, err
 	}
-	to, toName, err := a.find(r.FormValue("b"))
+	to, toName, err := a.findServer(r.FormValue("b"))
 	if err != nil {
 		return nil, err
 	}
@@ -208,11 +210,11 @@ func (a *admin) rtt(_ context.Context, r *http.Request) (any, error) {
 	if !ok {
 		return nil, fmt.Errorf("nothing is known yet of the way between %s and %s, wait a few seconds", fromName, toName)
 	}
-	answer := rttAnswer{From: fromName, To: toName, Estimated: roundTrip(d)}
+	resp := rttResponse{From: fromName, To: toName, Estimated: formatRTT(d)}
 	if from == to {
-		answer.Estimated = "0s"
+		resp.Estimated = "0s"
 	}
-	return answer, nil
+	return resp, nil
 }
 
 func (a *admin) join(ctx context.Context, r *http.Request) (any, error) {
@@ -220,71 +222,71 @@ func (a *admin) join(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var order joinOrder
-	if err := readOrder(r, &order); err != nil {
+	var req joinRequest
+	if err := decodeRequest(r, &req); err != nil {
 		return nil, err
 	}
-	for _, addr := range order.Addrs {
+	for _, addr := range req.Addrs {
 		if err := config.CheckJoin(addr); err != nil {
 			return nil, err
 		}
 	}
-	if err := c.Join(ctx, order.Addrs); err != nil {
+	if err := c.Join(ctx, req.Addrs); err != nil {
 		return nil, fmt.Errorf("%w; it is going to be tried again", err)
 	}
 	return struct{}{}, nil
 }
 
 func (a *admin) leaves(ctx context.Context, r *http.Request) (any, error) {
-	var order leaveOrder
-	if err := readOrder(r, &order); err != nil {
+	var req leaveRequest
+	if err := decodeRequest(r, &req); err != nil {
 		return nil, err
 	}
-	r.SetPathValue(targetKey, order.Server)
-	if order.Server != "" {
-		id, name, err := a.find(order.Server)
+	r.SetPathValue(targetKey, req.Server)
+	if req.Server != "" {
+		id, name, err := a.findServer(req.Server)
 		if err != nil {
 			return nil, err
 		}
 		if id != a.node.ID() {
-			connections, err := a.node.LeaveMember(ctx, id, order.Now)
-			return leaveAnswer{name, connections}, naming(err, name)
+			connections, err := a.node.LeaveMember(ctx, id, req.Now)
+			return leaveResponse{name, connections}, withServerName(err, name)
 		}
 	}
-	if !a.leave(order.Now) {
+	if !a.leave(req.Now) {
 		return nil, errors.New("the server leaves already, an interrupt stops it at once")
 	}
-	return leaveAnswer{a.node.Name(), a.node.Stats().Connections}, nil
+	return leaveResponse{a.node.Name(), a.node.Stats().Connections}, nil
 }
 
 func (a *admin) drain(ctx context.Context, r *http.Request) (any, error) {
-	var order drainOrder
-	if err := readOrder(r, &order); err != nil {
+	var req drainRequest
+	if err := decodeRequest(r, &req); err != nil {
 		return nil, err
 	}
-	r.SetPathValue(targetKey, order.Server)
-	id, name, err := a.find(order.Server)
+	r.SetPathValue(targetKey, req.Server)
+	id, name, err := a.findServer(req.Server)
 	if err != nil {
 		return nil, err
 	}
-	return drainAnswer{id, name}, naming(a.node.DrainMember(ctx, id, order.Force), name)
+	return drainResponse{id, name}, withServerName(a.node.DrainMember(ctx, id, req.Force), name)
 }
 
 func (a *admin) undrain(ctx context.Context, r *http.Request) (any, error) {
-	var order drainOrder
-	if err := readOrder(r, &order); err != nil {
+	var req drainRequest
+	if err := decodeRequest(r, &req); err != nil {
 		return nil, err
 	}
-	r.SetPathValue(targetKey, order.Server)
-	id, name, err := a.find(order.Server)
+	r.SetPathValue(targetKey, req.Server)
+	id, name, err := a.findServer(req.Server)
 	if err != nil {
 		return nil, err
 	}
-	return drainAnswer{id, name}, naming(a.node.UndrainMember(ctx, id), name)
+	return drainResponse{id, name}, withServerName(a.node.UndrainMember(ctx, id), name)
 }
 
-// naming puts the name of a server in front of an error that does not have it.
-func naming(err error, name string) error {
+// withServerName prefixes err with the server's name, unless err already contains it.
+func withServerName(err error, name string) error {
 	var answered *node.AskError
 	if err == nil || errors.As(err, &answered) {
 		return err
@@ -292,17 +294,17 @@ func naming(err error, name string) error {
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// keyList is what /keys answers.
+// keyList is the response to /keys.
 type keyList struct {
 	Keys   []keyRow          `json:"keys"`
-	Silent map[string]string `json:"silent,omitempty"` // why servers did not tell, by name
+	Silent map[string]string `json:"silent,omitempty"` // errors of servers that did not respond, by server name
 }
 
-// keyRow is a key and the names of servers that have it.
+// keyRow lists the servers that have a key.
 type keyRow struct {
 	Fingerprint string   `json:"fingerprint"`
 	Holders     []string `json:"holders"`
-	Primary     []string `json:"primary"` // those that encrypt with it
+	Primary     []string `json:"primary"` // servers that encrypt with the key
 }
 
 func (a *admin) listKeys(ctx context.Context, _ *http.Request) (any, error) {
@@ -325,41 +327,42 @@ func (a *admin) listKeys(ctx context.Context, _ *http.Request) (any, error) {
 		slices.Sort(all)
 		return all
 	}
-	answer := keyList{Silent: make(map[string]string)}
+	resp := keyList{Silent: make(map[string]string)}
 	for _, k := range list.Keys {
-		answer.Keys = append(answer.Keys, keyRow{k.Fingerprint, names(k.Holders), names(k.Primary)})
+		resp.Keys = append(resp.Keys, keyRow{k.Fingerprint, names(k.Holders), names(k.Primary)})
 	}
 	for id, err := range list.Silent {
-		answer.Silent[names([]string{id})[0]] = err.Error()
+		resp.Silent[names([]string{id})[0]] = err.Error()
 	}
-	return answer, nil
+	return resp, nil
 }
 
-// changeKeys returns what carries out an order about the keys of the cluster.
-func (a *admin) changeKeys(change func(context.Context, *membership.Keyring, *keyOrder) error) func(context.Context, *http.Request) (any, error) {
+// changeKeys returns a handler that applies change to the cluster's keyring.
+func (a *admin) changeKeys(change func(context.Context, *membership.Keyring, *keyRequest) error) func(context.Context, *http.Request) (any, error) {
 	return func(ctx context.Context, r *http.Request) (any, error) {
 		c, err := a.gossip()
 		if err != nil {
 			return nil, err
 		}
 		if a.node.GossipKeyOfPassword() {
-			return nil, errKeyOfPassword
+			return nil, errDerivedKey
 		}
-		var order keyOrder
-		if err := readOrder(r, &order); err != nil {
+		var req keyRequest
+		if err := decodeRequest(r, &req); err != nil {
 			return nil, err
 		}
-		if err := change(ctx, c.Keyring(), &order); err != nil {
+		if err := change(ctx, c.Keyring(), &req); err != nil {
 			return nil, keyError(err)
 		}
-		return keyAnswer{order.Fingerprint}, nil
+		return keyResponse{req.Fingerprint}, nil
 	}
 }
 
-// errKeyOfPassword is why the key is not changed that a server would make again when it is started the next time.
-var errKeyOfPassword = errors.New("the gossip key is made from the password of the cluster: change that, or give all servers a --gossip_key")
+// errDerivedKey rejects changes to a key derived from the password. The next start would derive the old key
+// again.
+var errDerivedKey = errors.New("the gossip key is made from the password of the cluster: change that, or give all servers a --gossip_key")
 
-// keyError says what to do about gossip that has no keys at all.
+// keyError replaces the error for unencrypted gossip with advice.
 func keyError(err error) error {
 	if errors.Is(err, membership.ErrPlaintext) {
 		return errors.New("gossip is not encrypted, restart all servers with a password in --cluster, or with --gossip_key")

@@ -28,8 +28,8 @@ func (s *server) port() string {
 	return port
 }
 
-// order runs a command that talks to the admin socket, which must succeed, and returns what it writes.
-func (s *server) order(args ...string) string {
+// admin runs an admin command that must succeed and returns its output.
+func (s *server) admin(args ...string) string {
 	s.t.Helper()
 	status, stdout, stderr := runCommand("", append(args, "--node", s.port())...)
 	if status != 0 {
@@ -38,8 +38,8 @@ func (s *server) order(args ...string) string {
 	return stdout
 }
 
-// refused runs one that must fail, and returns why it does.
-func (s *server) refused(args ...string) string {
+// adminError runs an admin command that must fail and returns its error line.
+func (s *server) adminError(args ...string) string {
 	s.t.Helper()
 	status, stdout, stderr := runCommand("", append(args, "--node", s.port())...)
 	if status != 1 || strings.Count(stderr, "\n") != 1 {
@@ -50,7 +50,7 @@ func (s *server) refused(args ...string) string {
 
 func (s *server) memberList() (list memberList) {
 	s.t.Helper()
-	if err := json.Unmarshal([]byte(s.order("members", "--json", "--all")), &list); err != nil {
+	if err := json.Unmarshal([]byte(s.admin("members", "--json", "--all")), &list); err != nil {
 		s.t.Fatal(err)
 	}
 	return list
@@ -80,7 +80,7 @@ func startMembers(t *testing.T, n int, args ...string) []*server {
 func TestMembers(t *testing.T) {
 	servers := startMembers(t, 3)
 	connect(t, servers[1], "x")
-	lines := strings.Split(strings.TrimSpace(servers[0].order("members")), "\n")
+	lines := strings.Split(strings.TrimSpace(servers[0].admin("members")), "\n")
 	if len(lines) != 4 {
 		t.Fatalf("got\n%s", strings.Join(lines, "\n"))
 	}
@@ -101,23 +101,23 @@ func TestMembers(t *testing.T) {
 	}
 	servers[2].signal(syscall.SIGTERM)
 	servers[2].wait()
-	eventually(t, "the member has left", func() bool { return !strings.Contains(servers[0].order("members"), "\nc ") })
-	if all := servers[0].order("members", "--all"); !strings.Contains(all, " left ") {
+	eventually(t, "the member has left", func() bool { return !strings.Contains(servers[0].admin("members"), "\nc ") })
+	if all := servers[0].admin("members", "--all"); !strings.Contains(all, " left ") {
 		t.Errorf("--all shows\n%s", all)
 	}
-	if got := servers[0].order("rtt", strings.TrimPrefix(servers[0].urls.Cluster[0], "nats://"), "a"); got != "a to a: 0s, estimated\n" {
+	if got := servers[0].admin("rtt", strings.TrimPrefix(servers[0].urls.Cluster[0], "nats://"), "a"); got != "a to a: 0s, estimated\n" {
 		t.Errorf("rtt: %q", got)
 	}
 	eventually(t, "the round trip is known", func() bool {
 		status, stdout, _ := runCommand("", "rtt", "a", "b", "--node", servers[1].port())
 		return status == 0 && strings.HasPrefix(stdout, "a to b: ")
 	})
-	if got := servers[0].refused("rtt", "a", "z"); !strings.Contains(got, `no server of the cluster is called "z"`) {
+	if got := servers[0].adminError("rtt", "a", "z"); !strings.Contains(got, `no server of the cluster is called "z"`) {
 		t.Errorf("rtt: %q", got)
 	}
 }
 
-// TestMembersMissing has a member fail, and another one take its place.
+// TestMembersMissing checks that a failed member is missing until it is replaced.
 func TestMembersMissing(t *testing.T) {
 	a := startMember(t, "a", nil)
 	b := startMember(t, "b", []*server{a})
@@ -144,7 +144,7 @@ func TestMembersMissing(t *testing.T) {
 	})
 }
 
-// TestMembersWithoutRoute looks at the list of a server whose routes lead to nobody.
+// TestMembersWithoutRoute checks that an unreachable configured route is listed as missing.
 func TestMembersWithoutRoute(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -159,7 +159,7 @@ func TestMembersWithoutRoute(t *testing.T) {
 	})
 }
 
-// TestMembersWithoutNames checks that the table is legible where no server has a name.
+// TestMembersWithoutNames checks that the table fits a terminal when servers have no names.
 func TestMembersWithoutNames(t *testing.T) {
 	s := startServer(t, "--cluster", "nats://127.0.0.1:-1", "--cluster_name", "C")
 	id := "N" + strings.Repeat("A", 55)
@@ -168,15 +168,15 @@ func TestMembersWithoutNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	// A nats-server that tells no addresses of clients.
+	// Imitate a nats-server that advertises no client addresses.
 	fmt.Fprintf(nc, `CONNECT {"cluster":"C"}`+"\r\n"+`INFO {"server_id":%[1]q,"server_name":%[1]q,"version":"2.15.2","cluster":"C",`+
 		`"host":"127.0.0.1","port":1}`+"\r\nPONG\r\n", id)
 	eventually(t, "it is in the list", func() bool {
-		return strings.Contains(strings.Join(strings.Fields(s.order("members")), " "), id[:8]+" nats-server 127.0.0.1:1 2.15.2 ")
+		return strings.Contains(strings.Join(strings.Fields(s.admin("members")), " "), id[:8]+" nats-server 127.0.0.1:1 2.15.2 ")
 	})
-	for line := range strings.Lines(s.order("members")) {
+	for line := range strings.Lines(s.admin("members")) {
 		host, _ := os.Hostname()
-		if len(line)-len(host) > 73 { // which leaves 8 letters for the host
+		if len(line)-len(host) > 73 { // leaves 8 columns for the host name
 			t.Errorf("%d letters do not fit a terminal: %s", len(line), line)
 		}
 	}
@@ -189,14 +189,14 @@ func TestMembersWithoutGossip(t *testing.T) {
 	if list.Gossips || len(list.Members) != 2 || list.Members[1].Name != "s2" || list.Members[1].Connections == nil {
 		t.Errorf("got %+v", list)
 	}
-	if got := servers[0].refused("join", "127.0.0.1"); !strings.Contains(got, "does not gossip") {
+	if got := servers[0].adminError("join", "127.0.0.1"); !strings.Contains(got, "does not gossip") {
 		t.Errorf("join: %q", got)
 	}
-	servers[0].order("drain", "s2")
-	if got := servers[1].refused("drain", "s1"); !strings.Contains(got, "s2 drains") && !strings.Contains(got, "no other") {
+	servers[0].admin("drain", "s2")
+	if got := servers[1].adminError("drain", "s1"); !strings.Contains(got, "s2 drains") && !strings.Contains(got, "no other") {
 		t.Errorf("drain: %q", got)
 	}
-	servers[0].order("undrain", "s2")
+	servers[0].admin("undrain", "s2")
 }
 
 func TestDrainCommand(t *testing.T) {
@@ -204,7 +204,7 @@ func TestDrainCommand(t *testing.T) {
 	a, b := servers[0], servers[1]
 	stay, leave := connect(t, a, "x"), connect(t, b, "x")
 	address := strings.TrimPrefix(b.url(), "nats://")
-	if got := a.order("drain", "b", "--wait"); got != "b has no clients any more, shoal undrain b takes it back\n" {
+	if got := a.admin("drain", "b", "--wait"); got != "b has no clients any more, shoal undrain b takes it back\n" {
 		t.Errorf("drain says %q", got)
 	}
 	if info := leave.await(`"ldm":true`); strings.Contains(info, `"`+address+`"`) {
@@ -217,16 +217,16 @@ func TestDrainCommand(t *testing.T) {
 	if status, body := fetch(t, b.urls.Monitoring[0]+"/healthz"); status != http.StatusServiceUnavailable || !strings.Contains(body, "drains") {
 		t.Errorf("/healthz says %d %s", status, body)
 	}
-	// A client that comes nevertheless turns to the next server.
+	// A new client falls back to the next server.
 	if status, _, stderr := runCommand("", "pub", "x", "hi", "-s", b.url()+","+a.url()); status != 0 {
 		t.Errorf("pub: %s", stderr)
 	}
 	stay.await("hi")
-	if got := servers[2].refused("drain", "c"); !strings.Contains(got, "b drains or leaves already") {
+	if got := servers[2].adminError("drain", "c"); !strings.Contains(got, "b drains or leaves already") {
 		t.Errorf("a second one: %q", got)
 	}
-	eventually(t, "everybody knows", func() bool { return strings.Contains(servers[2].order("members"), "draining") })
-	if got := servers[2].order("undrain", "b"); got != "b takes clients again\n" {
+	eventually(t, "everybody knows", func() bool { return strings.Contains(servers[2].admin("members"), "draining") })
+	if got := servers[2].admin("undrain", "b"); got != "b takes clients again\n" {
 		t.Errorf("undrain says %q", got)
 	}
 	for info := stay.await("INFO"); !strings.Contains(info, `"`+address+`"`); {
@@ -236,19 +236,19 @@ func TestDrainCommand(t *testing.T) {
 	if status, _ := fetch(t, b.urls.Monitoring[0]+"/healthz"); status != http.StatusOK {
 		t.Errorf("/healthz says %d", status)
 	}
-	if got := a.refused("undrain", "b"); !strings.Contains(got, "b: the server does not drain") {
+	if got := a.adminError("undrain", "b"); !strings.Contains(got, "b: the server does not drain") {
 		t.Errorf("undrain: %q", got)
 	}
-	if got := a.refused("drain", "nobody"); !strings.Contains(got, `"nobody"`) {
+	if got := a.adminError("drain", "nobody"); !strings.Contains(got, `"nobody"`) {
 		t.Errorf("drain: %q", got)
 	}
 }
 
-// TestOrdersAreLogged looks for orders in the log of the server that got them, as an operator would type them.
-func TestOrdersAreLogged(t *testing.T) {
+// TestAdminCommandsAreLogged checks that the receiving server logs commands as an operator types them.
+func TestAdminCommandsAreLogged(t *testing.T) {
 	a := startMember(t, "a", nil)
-	a.order("reload")
-	a.refused("drain", "nobody")
+	a.admin("reload")
+	a.adminError("drain", "nobody")
 	by := ""
 	if u, err := user.Current(); err == nil && runtime.GOOS == "linux" {
 		by = ", by " + u.Username
@@ -260,20 +260,20 @@ func TestOrdersAreLogged(t *testing.T) {
 
 func TestJoinAndLeaveCommands(t *testing.T) {
 	a, b := startMember(t, "a", nil), startMember(t, "b", nil, "--lame_duck_duration", "200ms", "--lame_duck_grace_period", "100ms")
-	if got := b.refused("drain", "b"); !strings.Contains(got, "no other server") {
+	if got := b.adminError("drain", "b"); !strings.Contains(got, "no other server") {
 		t.Errorf("drain: %q", got)
 	}
-	if got := b.refused("join", fmt.Sprintf("127.0.0.1:%d", freePort(t))); !strings.Contains(got, "refused") {
+	if got := b.adminError("join", fmt.Sprintf("127.0.0.1:%d", freePort(t))); !strings.Contains(got, "refused") {
 		t.Errorf("join: %q", got)
 	}
-	b.order("join", a.urls.Cluster[0])
+	b.admin("join", a.urls.Cluster[0])
 	eventually(t, "there is a route", func() bool { return len(a.routes()) == 1 })
 	c := connect(t, b, "x")
-	socket := socketOf(adminDir(), portOfServer(t, b))
-	if got := a.refused("leave", "nobody"); !strings.Contains(got, "nobody") {
+	socket := socketPath(adminDir(), portOfServer(t, b))
+	if got := a.adminError("leave", "nobody"); !strings.Contains(got, "nobody") {
 		t.Errorf("leave: %q", got)
 	}
-	if got := a.order("leave", "b"); got != "b leaves, and sends its 1 client elsewhere\n" {
+	if got := a.admin("leave", "b"); got != "b leaves, and sends its 1 client elsewhere\n" {
 		t.Errorf("leave says %q", got)
 	}
 	c.awaitEnd()
@@ -283,7 +283,7 @@ func TestJoinAndLeaveCommands(t *testing.T) {
 	if exists(socket) {
 		t.Error("the socket is still there")
 	}
-	if got := a.order("leave", "--now"); !strings.HasPrefix(got, "a stops") {
+	if got := a.admin("leave", "--now"); !strings.HasPrefix(got, "a stops") {
 		t.Errorf("leave says %q", got)
 	}
 	if status := a.wait(); status != 0 {
@@ -312,33 +312,33 @@ func TestKeysCommands(t *testing.T) {
 	servers := startMembers(t, 2, "--gossip_key", old)
 	a, b := servers[0], servers[1]
 	fingerprint := func(line int) string {
-		lines := strings.Split(a.order("keys", "list"), "\n")
+		lines := strings.Split(a.admin("keys", "list"), "\n")
 		if len(lines) <= line {
 			t.Fatal(lines)
 		}
 		return strings.Fields(lines[line])[0]
 	}
 	first := fingerprint(1)
-	got := b.order("keys", "install", next)
+	got := b.admin("keys", "install", next)
 	second := strings.Fields(got)[3]
 	second = strings.TrimSuffix(second, ";")
-	if list := a.order("keys", "list"); strings.Count(list, "2 of 2") != 2 {
+	if list := a.admin("keys", "list"); strings.Count(list, "2 of 2") != 2 {
 		t.Errorf("both know %q and %q:\n%s", first, second, list)
 	}
-	if got := a.refused("keys", "remove", first); !strings.Contains(got, "in use") {
+	if got := a.adminError("keys", "remove", first); !strings.Contains(got, "in use") {
 		t.Errorf("remove: %q", got)
 	}
-	a.order("keys", "use", second)
-	b.order("keys", "remove", first)
-	if list := a.order("keys", "list"); strings.Contains(list, first) || !strings.Contains(list, second) {
+	a.admin("keys", "use", second)
+	b.admin("keys", "remove", first)
+	if list := a.admin("keys", "list"); strings.Contains(list, first) || !strings.Contains(list, second) {
 		t.Errorf("after all:\n%s", list)
 	}
 	c := startMember(t, "c", []*server{a}, "--gossip_key", next)
 	eventually(t, "a server with the new key joins", func() bool { return len(c.routes()) == 2 })
-	if got := a.refused("keys", "install", strings.TrimSpace(readFile(t, old))); !strings.Contains(got, "everybody on this machine") {
+	if got := a.adminError("keys", "install", strings.TrimSpace(readFile(t, old))); !strings.Contains(got, "everybody on this machine") {
 		t.Errorf("install: %q", got)
 	}
-	// The servers keep what they have, and rotate does all of that at once.
+	// The servers save their keys, and rotate performs all the steps above.
 	kept := func() string {
 		info, err := os.Stat(old)
 		if err != nil || info.Mode().Perm() != 0o600 {
@@ -350,24 +350,24 @@ func TestKeysCommands(t *testing.T) {
 		t.Errorf("the file of the keys has %d bytes", len(kept()))
 	}
 	eventually(t, "all know all", func() bool {
-		return strings.Contains(a.order("keys", "list"), "3 of 3") && strings.Contains(b.order("keys", "list"), "3 of 3")
+		return strings.Contains(a.admin("keys", "list"), "3 of 3") && strings.Contains(b.admin("keys", "list"), "3 of 3")
 	})
-	if got := a.refused("keys", "rotate"); !strings.Contains(got, "--yes") {
+	if got := a.adminError("keys", "rotate"); !strings.Contains(got, "--yes") {
 		t.Errorf("rotate: %q", got)
 	}
-	if list := a.order("keys", "list"); !strings.Contains(list, second) {
+	if list := a.admin("keys", "list"); !strings.Contains(list, second) {
 		t.Errorf("a refusal has changed something:\n%s", list)
 	}
-	if got := a.order("keys", "rotate", "--yes"); !strings.Contains(got, "have no other key") {
+	if got := a.admin("keys", "rotate", "--yes"); !strings.Contains(got, "have no other key") {
 		t.Errorf("rotate: %q", got)
 	}
-	if list := b.order("keys", "list"); strings.Contains(list, second) || strings.Count(list, "3 of 3") != 1 {
+	if list := b.admin("keys", "list"); strings.Contains(list, second) || strings.Count(list, "3 of 3") != 1 {
 		t.Errorf("after the rotation:\n%s", list)
 	}
 	d := startMember(t, "d", []*server{a}, "--gossip_key", old)
 	eventually(t, "a server with the kept key joins", func() bool { return len(d.routes()) == 3 })
 	open := startMember(t, "open", nil)
-	if got := open.refused("keys", "list"); !strings.Contains(got, "--gossip_key") {
+	if got := open.adminError("keys", "list"); !strings.Contains(got, "--gossip_key") {
 		t.Errorf("without keys: %q", got)
 	}
 }
@@ -376,10 +376,10 @@ func TestDriftCommand(t *testing.T) {
 	a := startMember(t, "a", nil)
 	startMember(t, "b", []*server{a}, "--max_payload", "2MB")
 	eventually(t, "the difference is shown", func() bool {
-		return strings.Contains(a.order("members", "--drift"), "max_payload") && strings.Contains(a.order("members"), "differ in 1 setting")
+		return strings.Contains(a.admin("members", "--drift"), "max_payload") && strings.Contains(a.admin("members"), "differ in 1 setting")
 	})
 	want := map[string]bool{"1048576 a": false, "2097152 b": false}
-	for line := range strings.Lines(a.order("members", "--drift")) {
+	for line := range strings.Lines(a.admin("members", "--drift")) {
 		fields := strings.Fields(line)
 		want[strings.Join(fields[max(0, len(fields)-2):], " ")] = true
 	}
@@ -429,13 +429,13 @@ func TestAdminSocket(t *testing.T) {
 		t.Errorf("there are still %v", left)
 	}
 	off := startServer(t, "--admin_socket", "off")
-	if got := off.refused("members"); !strings.Contains(got, "there is no socket") {
+	if got := off.adminError("members"); !strings.Contains(got, "there is no socket") {
 		t.Errorf("got %q", got)
 	}
 }
 
-// TestWhichNode checks how commands find the server that is meant.
-func TestWhichNode(t *testing.T) {
+// TestServerSelection checks how commands choose a server without --node.
+func TestServerSelection(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_RUNTIME_DIR", dir)
 	members := func() (int, string, string) { return runCommand("", "members") }
@@ -477,7 +477,8 @@ func TestAge(t *testing.T) {
 	}
 }
 
-// TestSinceIsTheStartOfAMember shows members of a server that has known them for less long than they run.
+// TestSinceIsTheStartOfAMember checks that SINCE shows a live member's uptime, not the time since its
+// discovery.
 func TestSinceIsTheStartOfAMember(t *testing.T) {
 	now := time.Now()
 	for _, tt := range []struct {
@@ -500,30 +501,30 @@ func TestSinceIsTheStartOfAMember(t *testing.T) {
 	}
 }
 
-// TestServersOfOneName has three containers whose host names are the same.
-func TestServersOfOneName(t *testing.T) {
+// TestServersWithSameName checks that addresses distinguish three containers with the same host name.
+func TestServersWithSameName(t *testing.T) {
 	var list memberList
 	for _, id := range []string{"1", "2", "3"} {
 		list.Members = append(list.Members, memberRow{Member: monitor.Member{ID: id, Name: "nats:4222", Route: "10.0.0." + id + ":6222"}, Missing: id != "1"})
 	}
-	if err := list.wrong(); err == nil || err.Error() != "2 servers are missing: nats:4222 (10.0.0.2:6222), nats:4222 (10.0.0.3:6222)" {
+	if err := list.healthError(); err == nil || err.Error() != "2 servers are missing: nats:4222 (10.0.0.2:6222), nats:4222 (10.0.0.3:6222)" {
 		t.Errorf("got %v", err)
 	}
 }
 
-// TestSplitIsAnError has two servers that live but do not reach each other.
+// TestSplitIsAnError checks the error for two live servers that cannot reach each other.
 func TestSplitIsAnError(t *testing.T) {
 	list := memberList{Members: []memberRow{{Member: monitor.Member{Name: "a"}}, {Member: monitor.Member{Name: "b"}}}}
-	if err := list.wrong(); err != nil {
+	if err := list.healthError(); err != nil {
 		t.Errorf("all is well: %v", err)
 	}
 	list.Degraded = []monitor.Pair{{From: "a", To: "b"}, {From: "b", To: "a"}}
-	if err := list.wrong(); err == nil || err.Error() != "the cluster is split: a does not reach b" {
+	if err := list.healthError(); err == nil || err.Error() != "the cluster is split: a does not reach b" {
 		t.Errorf("got %v", err)
 	}
 }
 
-// TestNamesWithADomain has the names of cloud machines, whose domain fills half a line.
+// TestNamesWithADomain checks that the long shared domain of cloud machines is omitted.
 func TestNamesWithADomain(t *testing.T) {
 	const domain = ".eu-central-1.compute.internal:4222"
 	list := memberList{ServerName: "ip-10-0-0-1" + domain, Degraded: []monitor.Pair{{From: "ip-10-0-0-1" + domain, To: "ip-10-0-0-2" + domain}},
@@ -531,12 +532,12 @@ func TestNamesWithADomain(t *testing.T) {
 	for _, name := range []string{"ip-10-0-0-1", "ip-10-0-0-2"} {
 		list.Members = append(list.Members, memberRow{Member: monitor.Member{Name: name + domain, Route: "10.0.0.1:6222"}})
 	}
-	list.shorten()
+	list.trimDomain()
 	var out strings.Builder
 	if err := showMembers(&out, &list, false, false, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if text := fmt.Sprint(out.String(), list.wrong(), list.Drift); strings.Contains(text, "internal") || !strings.Contains(text, "ip-10-0-0-2 ") {
+	if text := fmt.Sprint(out.String(), list.healthError(), list.Drift); strings.Contains(text, "internal") || !strings.Contains(text, "ip-10-0-0-2 ") {
 		t.Errorf("got\n%s", text)
 	}
 	for _, tt := range []struct{ names, want string }{
@@ -548,19 +549,19 @@ func TestNamesWithADomain(t *testing.T) {
 	}
 }
 
-// TestOrderByShortName gives orders about servers that shoal members shows without their domain.
-func TestOrderByShortName(t *testing.T) {
+// TestFindServerByShortName checks that commands accept a server name without its domain.
+func TestFindServerByShortName(t *testing.T) {
 	s := startServer(t, "--cluster", "nats://127.0.0.1:-1", "-n", "a.example.com")
-	if got := s.order("rtt", "a", "a.example.com"); got != "a.example.com to a.example.com: 0s, estimated\n" {
+	if got := s.admin("rtt", "a", "a.example.com"); got != "a.example.com to a.example.com: 0s, estimated\n" {
 		t.Errorf("got %q", got)
 	}
-	if got := s.refused("rtt", "a", "b"); !strings.Contains(got, `no server of the cluster is called "b"`) {
+	if got := s.adminError("rtt", "a", "b"); !strings.Contains(got, `no server of the cluster is called "b"`) {
 		t.Errorf("got %q", got)
 	}
 }
 
-// TestHelpOfMembers looks for the columns that do not say themselves what they are.
-func TestHelpOfMembers(t *testing.T) {
+// TestMembersHelp checks that the help explains the less obvious columns.
+func TestMembersHelp(t *testing.T) {
 	help, _ := mustRun(t, "", "members", "--help")
 	for _, column := range []string{"ADDRESS is ", "SINCE is "} {
 		if !strings.Contains(strings.Join(strings.Fields(help), " "), column) {

@@ -31,14 +31,14 @@ type adminClient struct {
 
 func newAdminClient(std streams) *adminClient { return &adminClient{streams: std} }
 
-// flags returns the flags that every command has which gives orders to a server.
+// flags returns more, followed by the flags that all admin commands share.
 func (a *adminClient) flags(more ...cli.Flag) []cli.Flag {
 	return append(more, &cli.StringFlag{Category: "Connection", Name: "node", EnvVars: []string{"SHOAL_NODE"},
 		Usage:       "talk to the server with this client port, or at this admin socket, `PORT|SOCKET`",
 		DefaultText: "the only one that runs, or 4222", Destination: &a.server})
 }
 
-// socket returns the socket of the server that is meant.
+// socket returns the socket path of the selected server.
 func (a *adminClient) socket() (string, error) {
 	dir := adminDir()
 	if strings.Contains(a.server, "/") && filepath.Dir(a.server) != dir {
@@ -55,23 +55,23 @@ func (a *adminClient) socket() (string, error) {
 		if err != nil || port < 1 || port > 65535 {
 			return "", fmt.Errorf("--node: %q is neither a client port nor the path of an admin socket", a.server)
 		}
-		return socketOf(dir, port), nil
+		return socketPath(dir, port), nil
 	}
-	ports := livePorts(dir)
+	ports := scanSockets(dir)
 	switch {
 	case len(ports) == 0:
 		return "", fmt.Errorf("no server of this user runs here; --node names the socket of another one (looked in %s)", dir)
 	case len(ports) == 1:
-		return socketOf(dir, ports[0]), nil
+		return socketPath(dir, ports[0]), nil
 	case slices.Contains(ports, node.DefaultPort):
-		return socketOf(dir, node.DefaultPort), nil
+		return socketPath(dir, node.DefaultPort), nil
 	}
 	return "", fmt.Errorf("--node: several servers run here, say which: %s", strings.Trim(fmt.Sprint(ports), "[]"))
 }
 
-// livePorts returns the client ports of the servers with a socket in dir, which is of this user alone, and
-// removes sockets that servers have left behind.
-func livePorts(dir string) []int {
+// scanSockets returns the client ports of the servers that listen in dir, and removes stale sockets. The
+// caller has checked that dir is private.
+func scanSockets(dir string) []int {
 	var ports []int
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.sock"))
 	for _, path := range paths {
@@ -88,12 +88,13 @@ func livePorts(dir string) []int {
 	return ports
 }
 
-// hangTime is how long a server may take to answer a request for nothing.
-const hangTime = 4 * time.Second
+// probeTimeout limits the wait for the response to an empty request.
+const probeTimeout = 4 * time.Second
 
-// checkHang returns an error if the server behind the client does not answer at all. Orders may take longer.
-func checkHang(ctx context.Context, client *http.Client) error {
-	limited, cancel := context.WithTimeout(ctx, hangTime)
+// probe returns an error if the server does not respond at all. It detects a frozen server long before a
+// command would time out.
+func probe(ctx context.Context, client *http.Client) error {
+	limited, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(limited, http.MethodGet, "http://shoal/", nil)
 	if err != nil {
@@ -104,21 +105,21 @@ func checkHang(ctx context.Context, client *http.Client) error {
 	case err == nil:
 		response.Body.Close()
 	case ctx.Err() == nil && limited.Err() != nil:
-		return errHangs
+		return errUnresponsive
 	}
 	return err
 }
 
-// errHangs is why a server gets no orders.
-var errHangs = errors.New("this server does not answer; ask another one with --node")
+// errUnresponsive is returned when the probe times out.
+var errUnresponsive = errors.New("this server does not answer; ask another one with --node")
 
-// call sends an order, and reads the answer into answer unless that is nil.
-func (a *adminClient) call(ctx context.Context, method, path string, order, answer any) error {
+// call sends in as the request body and decodes the response into out, unless out is nil.
+func (a *adminClient) call(ctx context.Context, method, path string, in, out any) error {
 	socket, err := a.socket()
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(order)
+	body, err := json.Marshal(in)
 	if err != nil {
 		return err
 	}
@@ -126,8 +127,8 @@ func (a *adminClient) call(ctx context.Context, method, path string, order, answ
 		return dialAdmin(ctx, socket)
 	}}
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, Timeout: orderTime + time.Second}
-	if err := checkHang(ctx, client); err != nil {
+	client := &http.Client{Transport: transport, Timeout: commandTimeout + time.Second}
+	if err := probe(ctx, client); err != nil {
 		return socketError(socket, err)
 	}
 	request, err := http.NewRequestWithContext(ctx, method, "http://shoal"+path, bytes.NewReader(body))
@@ -139,22 +140,22 @@ func (a *adminClient) call(ctx context.Context, method, path string, order, answ
 		return socketError(socket, err)
 	}
 	defer response.Body.Close()
-	const longestAnswer = 16 << 20
-	text, err := io.ReadAll(io.LimitReader(response.Body, longestAnswer))
+	const maxResponseSize = 16 << 20
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxResponseSize))
 	if err != nil {
 		return socketError(socket, err)
 	}
 	if response.StatusCode != http.StatusOK {
-		var refused orderError
+		var refused errorResponse
 		if json.Unmarshal(text, &refused) != nil || refused.Error == "" {
 			return fmt.Errorf("%s: answers %s", socket, response.Status)
 		}
 		return errors.New(refused.Error)
 	}
-	if answer == nil {
+	if out == nil {
 		return nil
 	}
-	return json.Unmarshal(text, answer)
+	return json.Unmarshal(text, out)
 }
 
 // socketError explains why a server could not be reached at its socket.
@@ -174,11 +175,11 @@ func socketError(socket string, err error) error {
 	case errors.Is(err, io.EOF):
 		return fmt.Errorf("%s: the server has stopped meanwhile", socket)
 	}
-	return fmt.Errorf("%s: %w", socket, reason(err))
+	return fmt.Errorf("%s: %w", socket, cause(err))
 }
 
-// exactly checks the number of arguments of a command, whose names its usage has.
-func exactly(c *cli.Context, n int) error {
+// exactArgs returns a usage error unless the command has exactly n arguments.
+func exactArgs(c *cli.Context, n int) error {
 	switch {
 	case c.NArg() < n:
 		return fmt.Errorf("an argument is missing: %s %s", c.Command.HelpName, c.Command.ArgsUsage)

@@ -15,30 +15,30 @@ import (
 	"shoal/node/monitor"
 )
 
-// statusTime is how long the members may take to say how they are.
-const statusTime = time.Second
+// statusTimeout limits the wait for the status of the members.
+const statusTimeout = time.Second
 
-// memberList is what the admin socket tells of the cluster.
+// memberList is the response to /members.
 type memberList struct {
 	ServerID   string         `json:"server_id"`
 	ServerName string         `json:"server_name"`
 	Cluster    string         `json:"cluster,omitempty"`
 	Gossips    bool           `json:"gossips"`
-	Alone      string         `json:"alone,omitempty"` // why the server has found nobody, if it was told of others
+	Alone      string         `json:"alone,omitempty"` // why the server has found none of its configured peers
 	Members    []memberRow    `json:"members"`
 	Degraded   []monitor.Pair `json:"degraded"`
 	Drift      []driftRow     `json:"drift"`
 }
 
-// memberRow is a member, and what it says when it is asked.
+// memberRow is a member and the status that it reported.
 type memberRow struct {
 	monitor.Member
-	// Missing says that it should be there: it has neither left nor has another one taken its place.
+	// Missing is set if the member is absent, although it has neither left nor been replaced.
 	Missing     bool    `json:"missing,omitempty"`
-	Foreign     bool    `json:"foreign,omitempty"`     // it is a nats-server, which cannot be asked
-	Connections *uint64 `json:"connections,omitempty"` // nil if it was not to be had
+	Foreign     bool    `json:"foreign,omitempty"`     // a nats-server, which reports no status
+	Connections *uint64 `json:"connections,omitempty"` // nil if the status is unknown
 	Draining    bool    `json:"draining"`
-	Error       string  `json:"error,omitempty"` // why
+	Error       string  `json:"error,omitempty"` // why the status request failed
 
 	settings map[string]map[string]string
 }
@@ -47,10 +47,10 @@ type memberRow struct {
 type driftRow struct {
 	Section string              `json:"section"`
 	Setting string              `json:"setting"`
-	Values  map[string][]string `json:"values"` // names of members by what they have
+	Values  map[string][]string `json:"values"` // member names by value
 }
 
-// members describes the cluster, and asks all members that live how they are.
+// members describes the cluster, including the status of every live member.
 func (a *admin) members(ctx context.Context) memberList {
 	z := a.Clusterz()
 	list := memberList{
@@ -72,12 +72,12 @@ func (a *admin) members(ctx context.Context) memberList {
 			Member: monitor.Member{Name: u.Name, Liveness: "no route", Since: u.Since, Route: u.Addr}})
 	}
 	slices.SortStableFunc(list.Members, func(x, y memberRow) int { return strings.Compare(x.Name, y.Name) })
-	ctx, cancel := context.WithTimeout(ctx, statusTime)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i := range list.Members {
 		row := &list.Members[i]
-		if there := row.Liveness == "alive" || row.Liveness == "suspect"; !there || row.Foreign {
+		if live := row.Liveness == "alive" || row.Liveness == "suspect"; !live || row.Foreign {
 			continue
 		}
 		wg.Go(func() {
@@ -94,7 +94,8 @@ func (a *admin) members(ctx context.Context) memberList {
 	return list
 }
 
-// addRouted adds the servers that do not gossip with this one: itself, if it does not gossip, and those with a route.
+// addRouted adds the servers that gossip does not list: peers known only by a route, and this server if
+// gossip is off.
 func (l *memberList) addRouted(n *node.Node) {
 	if len(l.Members) == 0 {
 		self := monitor.Member{ID: n.ID(), Name: n.Name(), Self: true, State: "active", Liveness: "alive",
@@ -112,7 +113,7 @@ func (l *memberList) addRouted(n *node.Node) {
 			continue
 		}
 		row := memberRow{Member: monitor.Member{ID: r.RemoteID, Name: r.RemoteName, State: "connected", Liveness: "alive",
-			Since: r.Start, Boot: r.Boot, RTT: roundTrip(r.RTT), HasRoute: true, Route: net.JoinHostPort(r.IP, strconv.Itoa(r.Port))}}
+			Since: r.Start, Boot: r.Boot, RTT: formatRTT(r.RTT), HasRoute: true, Route: net.JoinHostPort(r.IP, strconv.Itoa(r.Port))}}
 		if !r.Shoal {
 			row.State, row.Version, row.Foreign = "nats-server", r.Version, true
 		}
@@ -123,8 +124,8 @@ func (l *memberList) addRouted(n *node.Node) {
 	}
 }
 
-// driftRows finds the settings in which members differ, as they have told them. Of a section about which
-// they have not, there are only the digests that they gossip.
+// driftRows compares the settings that the members reported. For a section without reported differences, it
+// falls back on the digests from gossip.
 func driftRows(members []memberRow, digests []node.Drift) []driftRow {
 	values := make(map[[2]string]map[string][]string)
 	for _, m := range members {
@@ -139,15 +140,15 @@ func driftRows(members []memberRow, digests []node.Drift) []driftRow {
 		}
 	}
 	rows := []driftRow{}
-	told := make(map[string]bool)
+	reported := make(map[string]bool)
 	for key, v := range values {
 		if len(v) > 1 {
 			rows = append(rows, driftRow{key[0], key[1], v})
-			told[key[0]] = true
+			reported[key[0]] = true
 		}
 	}
 	for _, d := range digests {
-		if !told[d.Section] {
+		if !reported[d.Section] {
 			setting := "digest"
 			if d.Section == "version" {
 				setting = d.Section

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// dialAdmin connects to an admin socket, and makes sure that it is that of a server which may be told secrets.
+// dialAdmin connects to an admin socket and checks that its owner can be trusted with secrets.
 func dialAdmin(ctx context.Context, path string) (net.Conn, error) {
 	nc, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if err != nil {
@@ -22,21 +22,21 @@ func dialAdmin(ctx context.Context, path string) (net.Conn, error) {
 	return nc, nil
 }
 
-// peerError is why a socket is not used: somebody listens there who need not be a server.
+// peerError reports that an untrusted user listens on a socket.
 type peerError struct {
-	path      string
-	uid       int
-	directory int // whose directory it is in
+	path     string
+	uid      int
+	dirOwner int // user ID
 }
 
 func (e *peerError) Error() string {
 	return fmt.Sprintf("%s belongs to user %d, but %s to user %d: anybody could pretend to be a server there; "+
-		"have --admin_socket of the server be in a directory of its own user", e.path, e.uid, filepath.Dir(e.path), e.directory)
+		"have --admin_socket of the server be in a directory of its own user", e.path, e.uid, filepath.Dir(e.path), e.dirOwner)
 }
 
-// checkAdminPeer returns an error unless this user, root, or the owner of the directory listens on a socket.
-// So root can give orders to a server of another user, and nobody gets them by being first in a directory
-// that everybody may write to.
+// checkAdminPeer returns an error unless the listener belongs to this user, to root or to the owner of the
+// directory. Root can therefore control another user's server, but an attacker gains nothing by creating the
+// socket first in a world-writable directory.
 func checkAdminPeer(nc *net.UnixConn, path string) error {
 	uid, err := peerUser(nc, path)
 	if err != nil {
@@ -45,9 +45,9 @@ func checkAdminPeer(nc *net.UnixConn, path string) error {
 	if uid == 0 || uid == os.Getuid() {
 		return nil
 	}
-	directory, err := ownerOf(filepath.Dir(path))
-	if err == nil && uid != directory {
-		err = &peerError{path, uid, directory}
+	dirOwner, err := ownerOf(filepath.Dir(path))
+	if err == nil && uid != dirOwner {
+		err = &peerError{path, uid, dirOwner}
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// TestAdminPeer has root talk to sockets of another user.
+// TestAdminPeer connects as root to the sockets of another user.
 func TestAdminPeer(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can be somebody else")
@@ -19,7 +19,7 @@ func TestAdminPeer(t *testing.T) {
 	const somebody = 12345
 	for _, tt := range []struct {
 		name  string
-		owner int // of the directory
+		owner int // directory owner
 		mode  os.FileMode
 		fine  bool
 	}{
@@ -28,7 +28,7 @@ func TestAdminPeer(t *testing.T) {
 		{"in a directory of a third user", somebody + 1, 0o777, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			dir, err := os.MkdirTemp("", "admin") // those of t are below one that only root can enter
+			dir, err := os.MkdirTemp("", "admin") // only root can enter the parent of t.TempDir
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -60,7 +60,7 @@ func listenAs(t *testing.T, uid int, path string) (listener net.Listener) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // for good, so that the thread ends with this goroutine
+		runtime.LockOSThread() // never unlocked, so the thread ends with this goroutine
 		const keep = ^uintptr(0)
 		if _, _, errno := syscall.RawSyscall(syscall.SYS_SETRESUID, keep, uintptr(uid), keep); errno != 0 {
 			err = errno

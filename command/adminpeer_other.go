@@ -4,6 +4,6 @@ package command
 
 import "net"
 
-// peerUser returns the user who listens on the socket at path, to which nc is a connection: that is who has
-// made the file. A server does not learn who has connected, and gives no path.
+// peerUser returns the owner of the socket file at path, which is the user who listens on it. A server passes
+// no path and gets an error, because it cannot identify its caller on these systems.
 func peerUser(_ *net.UnixConn, path string) (int, error) { return ownerOf(path) }

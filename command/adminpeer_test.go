@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// TestForeignAdminDir has somebody else be first in the directory where a command looks for the server. He
-// must not be told the key.
+// TestForeignAdminDir checks that no key is sent to an impostor in a world-writable socket directory.
 func TestForeignAdminDir(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	dir := adminDir()
@@ -21,14 +20,14 @@ func TestForeignAdminDir(t *testing.T) {
 	if err := os.Chmod(dir, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	socket := socketOf(dir, 4222)
+	socket := socketPath(dir, 4222)
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var told atomic.Int32
+	var requests atomic.Int32
 	impostor := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		told.Add(1)
+		requests.Add(1)
 		_, _ = w.Write([]byte("{}"))
 	})}
 	ended := make(chan struct{})
@@ -52,7 +51,7 @@ func TestForeignAdminDir(t *testing.T) {
 			t.Errorf("%v: status %d, %s", where, status, stderr)
 		}
 	}
-	if n := told.Load(); n > 0 {
+	if n := requests.Load(); n > 0 {
 		t.Errorf("he was told %d times", n)
 	}
 }

@@ -14,16 +14,13 @@ import (
 	"time"
 )
 
-// A server takes orders on a Unix socket. Who may give them is a matter of the permissions of the file, so
-// it needs no password, and nobody reaches it over a network.
-
 // adminOff is the value of --admin_socket that switches the socket off.
 const adminOff = "off"
 
-// longestSocket is the longest path of a Unix socket that every system takes.
-const longestSocket = 103
+// maxSocketPath is the longest Unix socket path that every system accepts.
+const maxSocketPath = 103
 
-// adminDir is where servers of this user have their sockets unless they are told another place.
+// adminDir returns the default directory for this user's admin sockets.
 func adminDir() string {
 	if dir := os.Getenv("XDG_RUNTIME_DIR"); dir != "" {
 		return filepath.Join(dir, "shoal")
@@ -31,22 +28,22 @@ func adminDir() string {
 	return filepath.Join(os.TempDir(), "shoal-"+strconv.Itoa(os.Getuid()))
 }
 
-// socketOf is the socket there of the server with that client port.
-func socketOf(dir string, port int) string { return filepath.Join(dir, strconv.Itoa(port)+".sock") }
+// socketPath returns the path in dir of the socket for the server with the given client port.
+func socketPath(dir string, port int) string { return filepath.Join(dir, strconv.Itoa(port)+".sock") }
 
-// openAdminDir makes the directory for sockets, and makes sure that nobody else can use it.
+// openAdminDir creates the socket directory and checks that it is private.
 func openAdminDir(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("cannot make %s: %w", dir, reason(err))
+		return fmt.Errorf("cannot make %s: %w", dir, cause(err))
 	}
 	return checkAdminDir(dir)
 }
 
-// checkAdminDir returns an error if others than this user can put a socket into the directory.
+// checkAdminDir returns an error unless dir is private to this user.
 func checkAdminDir(dir string) error {
 	info, err := os.Lstat(dir)
 	if err != nil {
-		return fmt.Errorf("cannot look at %s: %w", dir, reason(err))
+		return fmt.Errorf("cannot look at %s: %w", dir, cause(err))
 	}
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	if !info.IsDir() || !ok || int(owner.Uid) != os.Getuid() || info.Mode().Perm()&0o077 != 0 {
@@ -56,22 +53,23 @@ func checkAdminDir(dir string) error {
 	return nil
 }
 
-// adminSocket is the socket of a server. It is listened on in a place of its own, and becomes visible at
-// its path only then, with the permissions that it is to have: so a socket there that refuses is one that
-// a server has left behind.
+// adminSocket is the admin socket of a server. It starts listening in a temporary directory, gets its
+// permissions, and only then moves to its path. A socket that refuses connections at that path is therefore
+// always stale.
 type adminSocket struct {
-	path     string // empty as long as it depends on a port that is not known yet
+	path     string // empty until the client port is known
 	dir      string
-	optional bool  // nobody has asked for it
-	problem  error // why there is none; told when the server runs, as what keeps it from that may be the cause of both
-	hidden   string
+	optional bool  // the default socket; a failure is only logged
+	openErr  error // reported after the server has started, because a failed start may have the same cause
+	tempDir  string
 	listener *net.UnixListener
-	file     os.FileInfo // at path; nil before publish
+	file     os.FileInfo // the file at path; nil until it is published
 	server   *http.Server
 	done     chan struct{} // closed when the serving goroutine has ended
 }
 
-// openAdminSocket opens the socket that a flag asks for, or else the default one for the port. nil is none.
+// openAdminSocket opens the socket that flag, the value of --admin_socket, names. An empty flag selects the
+// default path for the client port. It returns nil if the socket is switched off.
 func openAdminSocket(flag string, port int) (*adminSocket, error) {
 	a := &adminSocket{path: flag, dir: filepath.Dir(flag)}
 	switch {
@@ -80,19 +78,18 @@ func openAdminSocket(flag string, port int) (*adminSocket, error) {
 	case flag == "":
 		a.optional, a.dir = true, adminDir()
 		if port > 0 {
-			a.path = socketOf(a.dir, port)
+			a.path = socketPath(a.dir, port)
 		}
 	}
-	a.problem = a.open()
-	if a.problem != nil && !a.optional {
-		return nil, a.failed(a.problem, nil)
+	a.openErr = a.open()
+	if a.openErr != nil && !a.optional {
+		return nil, a.fail(a.openErr, nil)
 	}
 	return a, nil
 }
 
-// failed returns why there is no socket, as an error of the flag. If nobody has asked for one, it only
-// logs that.
-func (a *adminSocket) failed(err error, log *slog.Logger) error {
+// fail returns err as an error of --admin_socket. For an optional socket it logs err and returns nil.
+func (a *adminSocket) fail(err error, log *slog.Logger) error {
 	if a.optional {
 		log.Warn("Commands such as shoal members cannot reach this server, see --admin_socket", "error", err)
 		return nil
@@ -107,18 +104,18 @@ func (a *adminSocket) open() error {
 		}
 	}
 	if a.path != "" {
-		if err := a.check(); err != nil {
+		if err := a.checkPath(); err != nil {
 			return err
 		}
 	}
-	hidden, err := os.MkdirTemp(a.dir, ".s*") // with mode 0700
+	tempDir, err := os.MkdirTemp(a.dir, ".s*") // with mode 0700
 	if err != nil {
-		return fmt.Errorf("cannot make a socket in %s: %w", a.dir, reason(err))
+		return fmt.Errorf("cannot make a socket in %s: %w", a.dir, cause(err))
 	}
-	a.hidden = hidden
-	path := filepath.Join(hidden, "s")
-	if len(path) > longestSocket {
-		os.Remove(hidden)
+	a.tempDir = tempDir
+	path := filepath.Join(tempDir, "s")
+	if len(path) > maxSocketPath {
+		os.Remove(tempDir)
 		return fmt.Errorf("%s is too long for the directory of a socket", a.dir)
 	}
 	a.listener, err = net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
@@ -128,22 +125,22 @@ func (a *adminSocket) open() error {
 	}
 	if err != nil {
 		a.close()
-		return fmt.Errorf("cannot make a socket in %s: %w", a.dir, reason(err))
+		return fmt.Errorf("cannot make a socket in %s: %w", a.dir, cause(err))
 	}
 	return nil
 }
 
-// check says why the socket cannot be at its path, if so.
-func (a *adminSocket) check() error {
-	if len(a.path) > longestSocket {
-		return fmt.Errorf("%s is too long for a socket, %d bytes are possible", a.path, longestSocket)
+// checkPath returns an error if the socket cannot be placed at its path.
+func (a *adminSocket) checkPath() error {
+	if len(a.path) > maxSocketPath {
+		return fmt.Errorf("%s is too long for a socket, %d bytes are possible", a.path, maxSocketPath)
 	}
 	info, err := os.Lstat(a.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		return fmt.Errorf("cannot look at %s: %w", a.path, reason(err))
+		return fmt.Errorf("cannot look at %s: %w", a.path, cause(err))
 	case info.Mode()&fs.ModeSocket == 0:
 		return fmt.Errorf("%s is there and is no socket, take another path", a.path)
 	case isLive(a.path):
@@ -152,7 +149,7 @@ func (a *adminSocket) check() error {
 	return nil
 }
 
-// isLive reports whether somebody listens on a socket.
+// isLive reports whether a process listens on the socket.
 func isLive(path string) bool {
 	nc, err := net.DialTimeout("unix", path, time.Second)
 	if err != nil {
@@ -162,31 +159,31 @@ func isLive(path string) bool {
 	return true
 }
 
-// publish makes the socket of a server with that client port visible, and serves it.
+// publish moves the socket to its path and starts serving handler. port is the server's client port.
 func (a *adminSocket) publish(port int, handler http.Handler, log *slog.Logger) error {
-	if a.problem != nil {
-		return a.failed(a.problem, log)
+	if a.openErr != nil {
+		return a.fail(a.openErr, log)
 	}
 	if a.path == "" {
-		a.path = socketOf(a.dir, port)
+		a.path = socketPath(a.dir, port)
 	}
-	err := a.check()
+	err := a.checkPath()
 	if err == nil {
-		err = os.Rename(filepath.Join(a.hidden, "s"), a.path)
+		err = os.Rename(filepath.Join(a.tempDir, "s"), a.path)
 	}
 	if err == nil {
 		a.file, err = os.Lstat(a.path)
 	}
 	if err != nil {
 		a.close()
-		return a.failed(err, log)
+		return a.fail(err, log)
 	}
-	os.Remove(a.hidden)
+	os.Remove(a.tempDir)
 	a.server = &http.Server{
 		Handler:           handler,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
-		ConnContext:       withOrderer,
+		ConnContext:       withCaller,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	a.done = make(chan struct{})
@@ -199,7 +196,7 @@ func (a *adminSocket) publish(port int, handler http.Handler, log *slog.Logger) 
 	return nil
 }
 
-// close closes the socket, and removes it unless it belongs to another server by now.
+// close closes the socket and removes its file, unless another server has replaced the file.
 func (a *adminSocket) close() {
 	if a.server != nil {
 		if info, err := os.Lstat(a.path); err == nil && os.SameFile(info, a.file) {
@@ -212,5 +209,5 @@ func (a *adminSocket) close() {
 	if a.listener != nil {
 		a.listener.Close()
 	}
-	os.RemoveAll(a.hidden)
+	os.RemoveAll(a.tempDir)
 }

@@ -12,8 +12,8 @@ import (
 	"shoal/loadtest"
 )
 
-// bench is the command `shoal bench`: what is measured is [loadtest], this is how a person asks for
-// it and gets to see it.
+// bench implements `shoal bench`. It parses the flags and prints the results; package [loadtest] does the
+// measuring.
 type bench struct {
 	*client
 	config     loadtest.Config
@@ -23,16 +23,16 @@ type bench struct {
 }
 
 const (
-	// maxClients is more than one machine has ports for, as far as it goes for typing errors.
+	// maxClients catches typing errors. One machine has too few ports for many more connections.
 	maxClients = 20_000
-	// The default is long enough for stable figures, and short enough to try something else.
+	// The default run is long enough for stable figures and short enough to repeat often.
 	defaultBenchTime = 5 * time.Second
 	defaultWarmup    = 500 * time.Millisecond
 )
 
 func benchCommand(std streams) *cli.Command {
 	b := &bench{client: newClient(std)}
-	// This is also how long bench waits for a message that does not come.
+	// The timeout also limits the wait for a missing message.
 	b.timeout = 5 * time.Second
 	b.config = loadtest.Config{Pubs: 1, Subs: 1, Size: 128, Subjects: 1, Duration: defaultBenchTime, Warmup: defaultWarmup}
 	return &cli.Command{
@@ -73,9 +73,9 @@ func (b *bench) flags() []cli.Flag {
 	}
 }
 
-// run is the action.
+// run runs the benchmark and prints the result.
 func (b *bench) run(ctx *cli.Context) error {
-	if err := b.settle(ctx); err != nil {
+	if err := b.configure(ctx); err != nil {
 		return err
 	}
 	running, stop := untilInterrupted(ctx.Context)
@@ -97,14 +97,14 @@ func (b *bench) run(ctx *cli.Context) error {
 	return errors.Join(b.write(result), err)
 }
 
-// settle checks the flags together, and fills in what was left open.
-func (b *bench) settle(ctx *cli.Context) error {
+// configure validates the combination of flags and fills in the defaults.
+func (b *bench) configure(ctx *cli.Context) error {
 	c := &b.config
 	c.Timeout = b.timeout
 	c.Mode = loadtest.PubSub
 	switch {
 	case ctx.NArg() > 1:
-		return arguments(ctx, 0, 1)
+		return checkArgs(ctx, 0, 1)
 	case b.json && b.csv:
 		return errors.New("--json: excludes --csv, results are written once")
 	case ctx.IsSet("msgs") && ctx.IsSet("duration"):
@@ -134,7 +134,7 @@ func (b *bench) settle(ctx *cli.Context) error {
 	return nil
 }
 
-// write shows the result in the form that was asked for.
+// write prints the result in the selected format.
 func (b *bench) write(result *loadtest.Result) error {
 	var err error
 	switch {
@@ -146,12 +146,12 @@ func (b *bench) write(result *loadtest.Result) error {
 		err = writeReport(b.out, result)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write to standard output: %w", reason(err))
+		return fmt.Errorf("cannot write to standard output: %w", cause(err))
 	}
 	return nil
 }
 
-// pauseValue is a span of time as the value of a flag that may be 0.
+// pauseValue is a duration flag that also accepts 0.
 type pauseValue struct{ durationValue }
 
 func (v pauseValue) Set(text string) error {

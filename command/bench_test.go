@@ -123,8 +123,8 @@ func TestBenchWithoutServer(t *testing.T) {
 	}
 }
 
-// startBench starts a long run, and returns when the server has delivered so many of its messages.
-// The first of them is a greeting, which is not measured.
+// startBench starts a long benchmark and waits until the server has delivered the given number of messages.
+// The first message is an unmeasured greeting.
 func startBench(t *testing.T, s *server, messages int, args ...string) *process {
 	t.Helper()
 	sub := startProcess(t, "sub", "a", "--count", fmt.Sprint(messages), "--raw", "-s", s.url())

@@ -13,21 +13,21 @@ import (
 //	< 200 µs  ████████████████████▌                   34.2 %    1,234
 func chart(style style, rows []loadtest.Bar) string {
 	const width = 44
-	var most, total int64
+	var maxCount, total int64
 	for _, row := range rows {
-		most = max(most, row.Count)
+		maxCount = max(maxCount, row.Count)
 		total += row.Count
 	}
 	var b strings.Builder
 	for _, row := range rows {
-		bar := style.paint(cyan, style.bar(float64(row.Count)/float64(max(most, 1)), width))
+		bar := style.paint(cyan, style.bar(float64(row.Count)/float64(max(maxCount, 1)), width))
 		label := pad("< "+shortTime(style, time.Duration(row.To)), 8)
-		fmt.Fprintf(&b, "  %s  %s %s %14s\n", label, bar, percent(row.Count, total), grouped(uint64(row.Count)))
+		fmt.Fprintf(&b, "  %s  %s %s %14s\n", label, bar, percent(row.Count, total), withCommas(uint64(row.Count)))
 	}
 	return b.String()
 }
 
-// percent writes a share in 8 columns. One that is not zero is not written as zero.
+// percent formats n/total in 8 columns. It never rounds a nonzero share to zero.
 func percent(n, total int64) string {
 	share := 100 * float64(n) / float64(total)
 	switch {
@@ -39,13 +39,13 @@ func percent(n, total int64) string {
 	return fmt.Sprintf("%6.2f %%", share)
 }
 
-// shortTime writes a round time.
+// shortTime formats a round duration without trailing zeros.
 func shortTime(style style, d time.Duration) string {
 	value, unit := scaled(style, d)
 	return fmt.Sprintf("%g %s", value, unit)
 }
 
-// exactTime writes a time with three digits.
+// exactTime formats a duration with three significant digits.
 func exactTime(style style, d time.Duration) string {
 	value, unit := scaled(style, d)
 	decimals := 0
@@ -75,13 +75,13 @@ func scaled(style style, d time.Duration) (value float64, unit string) {
 	return d.Seconds(), "s"
 }
 
-// pad right-aligns text that may not be ASCII.
+// pad right-aligns text to width characters.
 func pad(text string, width int) string {
 	return strings.Repeat(" ", max(0, width-len([]rune(text)))) + text
 }
 
-// grouped writes a number with commas between groups of three digits.
-func grouped(n uint64) string {
+// withCommas formats n with thousands separators.
+func withCommas(n uint64) string {
 	digits := fmt.Sprint(n)
 	var b strings.Builder
 	for i, d := range digits {

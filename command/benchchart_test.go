@@ -51,10 +51,10 @@ func TestChart(t *testing.T) {
 
 func TestNumbers(t *testing.T) {
 	for _, tt := range []struct{ got, want string }{
-		{grouped(0), "0"},
-		{grouped(999), "999"},
-		{grouped(1000), "1,000"},
-		{grouped(1234567), "1,234,567"},
+		{withCommas(0), "0"},
+		{withCommas(999), "999"},
+		{withCommas(1000), "1,000"},
+		{withCommas(1234567), "1,234,567"},
 		{compact(0), "0"},
 		{compact(999), "999"},
 		{compact(1234), "1.2k"},
@@ -79,7 +79,7 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// sample is a result with everything in it.
+// sample returns a result that fills every part of the report.
 func sample() *loadtest.Result {
 	side := loadtest.Throughput{Messages: 12_345_678_901, PerSecond: 123_456_789, MBPerSecond: 12_345.6,
 		PerClient: loadtest.Spread{Min: 999_999, Avg: 123_456_789, Max: 999_999_999}}

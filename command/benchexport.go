@@ -10,14 +10,14 @@ import (
 	"shoal/loadtest"
 )
 
-// writeJSON writes a result for a program.
+// writeJSON writes a result as JSON.
 func writeJSON(out io.Writer, r *loadtest.Result) error {
 	encoder := json.NewEncoder(out)
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(r)
 }
 
-// writeCSV writes a result for a spreadsheet. It has what JSON has, without the histogram.
+// writeCSV writes a result as a header line and a line of values. It omits the histogram.
 func writeCSV(out io.Writer, r *loadtest.Result) error {
 	var names, values []string
 	column := func(name, value string) {
@@ -69,7 +69,7 @@ func writeCSV(out io.Writer, r *loadtest.Result) error {
 	column("error", r.Error)
 
 	w := csv.NewWriter(out)
-	// An error sticks to the writer.
+	// w.Error reports any write error.
 	_ = w.Write(names)
 	_ = w.Write(values)
 	w.Flush()

@@ -9,7 +9,7 @@ import (
 	"shoal/loadtest"
 )
 
-// writeReport shows a result to a person, in at most 80 columns.
+// writeReport writes a result as text of at most 80 columns.
 func writeReport(out io.Writer, r *loadtest.Result) error {
 	_, err := io.WriteString(out, report(styleOf(out), r))
 	return err
@@ -25,35 +25,35 @@ func report(style style, r *loadtest.Result) string {
 	}
 	b.WriteString("\n")
 	color, text := verdict(r)
-	painted(&b, style, color, text)
+	coloredParagraph(&b, style, color, text)
 	color = ""
 	if r.Limit.Client {
 		color = yellow
 	}
-	painted(&b, style, color, r.Limit.Reason)
+	coloredParagraph(&b, style, color, r.Limit.Reason)
 	if r.Rate == 0 && r.Mode != loadtest.Request && r.Latency.Count > 0 {
-		painted(&b, style, "", "At full speed, latency is mostly waiting behind others; --rate N shows that of a steady load.")
+		coloredParagraph(&b, style, "", "At full speed, latency is mostly waiting behind others; --rate N shows that of a steady load.")
 	}
 	return b.String()
 }
 
-// title says what was measured.
+// title describes the benchmark's parameters.
 func title(r *loadtest.Result) string {
 	publisher, subscriber, message := "publisher", "subscriber", "message"
 	if r.Mode == loadtest.Request {
 		publisher, subscriber, message = "requester", "responder", "request"
 	}
-	parts := []string{counted(r.Publishers, publisher), counted(r.Subscribers, subscriber)}
+	parts := []string{plural(r.Publishers, publisher), plural(r.Subscribers, subscriber)}
 	if r.Mode == loadtest.Queue {
 		parts[1] += " in a queue group"
 	}
 	if r.Subjects > 1 {
-		parts = append(parts, counted(r.Subjects, "subject"))
+		parts = append(parts, plural(r.Subjects, "subject"))
 	}
-	parts = append(parts, grouped(uint64(r.Size))+" bytes per "+message)
+	parts = append(parts, withCommas(uint64(r.Size))+" bytes per "+message)
 	switch {
 	case r.Rate > 0:
-		parts = append(parts, grouped(uint64(r.Rate))+" per second")
+		parts = append(parts, withCommas(uint64(r.Rate))+" per second")
 	case r.Mode == loadtest.Request:
 		parts = append(parts, fmt.Sprintf("%d in flight each", r.InFlight))
 	default:
@@ -69,7 +69,7 @@ func title(r *loadtest.Result) string {
 	return strings.Join(append(parts, took), ", ")
 }
 
-// table shows the throughput.
+// table formats the throughput.
 func table(style style, r *loadtest.Result) string {
 	sent, got := "published", "delivered"
 	if r.Mode == loadtest.Request {
@@ -82,7 +82,7 @@ func table(style style, r *loadtest.Result) string {
 	}
 	b.WriteString(style.paint(bold, fmt.Sprintf("  %-9s %14s %12s %9s%s", "", "messages", "msg/s", "MB/s", each)) + "\n")
 	line := func(name string, t loadtest.Throughput, clients int) {
-		fmt.Fprintf(&b, "  %-9s %14s %12s %9.1f", name, grouped(t.Messages), grouped(uint64(t.PerSecond+0.5)), t.MBPerSecond)
+		fmt.Fprintf(&b, "  %-9s %14s %12s %9.1f", name, withCommas(t.Messages), withCommas(uint64(t.PerSecond+0.5)), t.MBPerSecond)
 		if clients > 1 {
 			s := t.PerClient
 			fmt.Fprintf(&b, "   %s / %s / %s", compact(s.Min), compact(s.Avg), compact(s.Max))
@@ -96,7 +96,7 @@ func table(style style, r *loadtest.Result) string {
 	return b.String()
 }
 
-// compact writes a number in at most five columns.
+// compact formats n in at most five columns.
 func compact(n float64) string {
 	for _, unit := range []struct {
 		size float64
@@ -123,13 +123,13 @@ func percentiles(style style, l loadtest.Latency) string {
 	return style.paint(bold, head) + "\n" + body + "\n"
 }
 
-// verdict says whether the messages arrived as they should.
+// verdict summarizes the delivery checks.
 func verdict(r *loadtest.Result) (color, text string) {
 	c := r.Checks
 	switch {
 	case c.Lost+c.Duplicated+c.Reordered > 0:
 		color = red
-		text = fmt.Sprintf("%s missing, %s delivered more than once, %s out of order.", grouped(c.Lost), grouped(c.Duplicated), grouped(c.Reordered))
+		text = fmt.Sprintf("%s missing, %s delivered more than once, %s out of order.", withCommas(c.Lost), withCommas(c.Duplicated), withCommas(c.Reordered))
 	case r.Error != "":
 		return red, "The run did not end as it should."
 	case r.Mode == loadtest.Request:
@@ -140,13 +140,13 @@ func verdict(r *loadtest.Result) (color, text string) {
 		color, text = green, "Every message arrived once and in order."
 	}
 	if c.Foreign > 0 {
-		text += fmt.Sprintf(" %s of somebody else on the same subject did not count.", grouped(c.Foreign))
+		text += fmt.Sprintf(" %s of somebody else on the same subject did not count.", withCommas(c.Foreign))
 	}
 	return color, text
 }
 
-// painted writes a wrapped paragraph in a color.
-func painted(b *strings.Builder, style style, color, text string) {
+// coloredParagraph writes a wrapped paragraph in a color.
+func coloredParagraph(b *strings.Builder, style style, color, text string) {
 	var plain strings.Builder
 	paragraph(&plain, "", 0, text)
 	if color == "" {

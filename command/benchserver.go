@@ -12,8 +12,8 @@ import (
 	"shoal/loadtest"
 )
 
-// targets tries every server once, with the same library and the same complaints as the other
-// commands, and returns what the lean clients of a benchmark need to connect.
+// targets returns the connection parameters for the benchmark's own lightweight clients. It first connects to
+// each server with nats.go, so that connection errors read as in the other commands.
 func (b *bench) targets(ctx context.Context) ([]loadtest.Target, error) {
 	var targets []loadtest.Target
 	for server := range strings.SplitSeq(b.servers, ",") {
@@ -30,7 +30,7 @@ func (b *bench) targets(ctx context.Context) ([]loadtest.Target, error) {
 }
 
 func (b *bench) target(server string) (loadtest.Target, error) {
-	// A client of its own for each: a list would stand for servers that replace each other.
+	// Use one client per server, because nats.go treats a list of servers as alternatives.
 	one := newClient(b.streams)
 	one.servers, one.user, one.password, one.token, one.timeout = server, b.user, b.password, b.token, b.timeout
 	one.tls = b.tls
@@ -51,8 +51,8 @@ func (b *bench) target(server string) (loadtest.Target, error) {
 	return newTarget(nc, u, one)
 }
 
-// newTarget returns how to connect to where nc is connected. Credentials in the URL come first, as
-// they do for the library.
+// newTarget returns the parameters for connecting to the server of nc. Credentials in the URL take
+// precedence, as in nats.go.
 func newTarget(nc *nats.Conn, u *url.URL, c *client) (loadtest.Target, error) {
 	target := loadtest.Target{URL: redacted(nc.ConnectedUrl()), Address: nc.ConnectedAddr(),
 		User: c.user, Password: c.password, Token: c.token}

@@ -10,26 +10,27 @@ import (
 	"shoal/node/config"
 )
 
-// encrypted is a port with TLS, as the file calls it.
-type encrypted struct {
+// tlsPort holds the TLS options of a port and their name in the configuration file.
+type tlsPort struct {
 	name string
 	tls  *node.TLSOptions
 }
 
-// encrypted returns the ports that may have TLS, those of all settings in the same order.
-func (s *settings) encrypted() []encrypted {
-	return []encrypted{{"tls", s.Node.TLS}, {"cluster.tls", s.Node.Cluster.TLS}, {"websocket.tls", webSocketTLS(s)}}
+// tlsPorts returns the ports that support TLS, always in the same order.
+func (s *settings) tlsPorts() []tlsPort {
+	return []tlsPort{{"tls", s.Node.TLS}, {"cluster.tls", s.Node.Cluster.TLS}, {"websocket.tls", webSocketTLS(s)}}
 }
 
-// changedCertificates returns where other certificates have been read from files of the same names.
+// changedCertificates reports the ports whose certificates or authorities have changed, even if the file
+// names have not.
 func changedCertificates(old, next *settings) (changes []config.Change) {
-	before := old.encrypted()
-	for i, now := range next.encrypted() {
+	before := old.tlsPorts()
+	for i, now := range next.tlsPorts() {
 		was := before[i].tls
 		if was == nil || now.tls == nil {
 			continue
 		}
-		if !bytes.Equal(presented(was), presented(now.tls)) {
+		if !bytes.Equal(certificateBytes(was), certificateBytes(now.tls)) {
 			changes = append(changes, config.Change{Option: now.name + " (certificates)"})
 		}
 		if !authorities(was).Equal(authorities(now.tls)) {
@@ -39,8 +40,8 @@ func changedCertificates(old, next *settings) (changes []config.Change) {
 	return changes
 }
 
-// presented returns the certificates that a node presents, as bytes to compare.
-func presented(t *node.TLSOptions) []byte {
+// certificateBytes returns the node's own certificates as bytes, for comparison.
+func certificateBytes(t *node.TLSOptions) []byte {
 	var all []byte
 	for _, c := range t.Config().Certificates {
 		all = append(all, bytes.Join(c.Certificate, nil)...)
@@ -48,16 +49,16 @@ func presented(t *node.TLSOptions) []byte {
 	return all
 }
 
-// authorities returns those of the certificates that others present, nil for those of the system.
+// authorities returns the pool that verifies peer certificates, or nil for the system pool.
 func authorities(t *node.TLSOptions) *x509.CertPool { return t.Config().ClientCAs }
 
-// outdated returns a warning for each certificate that others refuse at this time, or soon will. It is no error: a
-// server with such a certificate may still serve those who do not look at it.
-func (s *settings) outdated(now time.Time) (warnings []string) {
+// certificateWarnings returns a warning for each certificate that is invalid now or expires soon. These are
+// not errors, because clients that skip verification can still connect.
+func (s *settings) certificateWarnings(now time.Time) (warnings []string) {
 	options := map[string]string{"clients": "tls", "routes": "cluster.tls", "websocket": "websocket.tls"}
 	for _, c := range s.Node.Certificates() {
 		if problem := c.Problem(now); problem != "" {
-			warnings = append(warnings, s.place(fmt.Errorf("%s: the certificate of %q %s", options[c.Use], c.Subject, problem)).Error())
+			warnings = append(warnings, s.withSource(fmt.Errorf("%s: the certificate of %q %s", options[c.Use], c.Subject, problem)).Error())
 		}
 	}
 	return warnings

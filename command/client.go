@@ -22,7 +22,7 @@ import (
 
 const defaultServer = "nats://127.0.0.1:4222"
 
-// client is what the commands that talk to a server have in common.
+// client holds the connection flags and state that all client commands share.
 type client struct {
 	streams
 	servers  string
@@ -32,7 +32,7 @@ type client struct {
 	timeout  time.Duration
 	tls      clientTLS
 
-	mu      sync.Mutex // guards dialErr, and keeps the notices on streams.err apart
+	mu      sync.Mutex // guards dialErr and serializes notices on standard error
 	dialErr error      // why the last connection attempt failed
 }
 
@@ -57,8 +57,7 @@ func (c *client) flags() []cli.Flag {
 	}, c.tls.flags(category))
 }
 
-// connect opens a connection. It stays connected through failures of a server if that is wanted,
-// as it is by who waits for messages.
+// connect opens a connection. Commands that wait for messages set reconnect to survive a server failure.
 func (c *client) connect(name string, reconnect bool) (*nats.Conn, error) {
 	options := []nats.Option{
 		nats.Name("shoal " + name),
@@ -91,8 +90,8 @@ func (c *client) connect(name string, reconnect bool) (*nats.Conn, error) {
 	return nc, nil
 }
 
-// Dial implements [nats.CustomDialer]. The library reports a refused connection as "no servers
-// available", which tells nobody what to do; this keeps the cause.
+// Dial implements [nats.CustomDialer]. It records the dial error, which nats.go would report only as "no
+// servers available".
 func (c *client) Dial(network, address string) (net.Conn, error) {
 	conn, err := net.DialTimeout(network, address, c.timeout)
 	c.mu.Lock()
@@ -120,14 +119,14 @@ func (c *client) connectError(err error) error {
 	case errors.As(c.dialErr, &timeout) && timeout.Timeout():
 		return fmt.Errorf("%s: no answer within %s", to, c.timeout)
 	case c.dialErr != nil:
-		return fmt.Errorf("%s: %w", to, reason(c.dialErr))
+		return fmt.Errorf("%s: %w", to, cause(c.dialErr))
 	case errors.Is(err, nats.ErrNoInfoReceived):
 		return fmt.Errorf("%s: what answers there is not a NATS server", to)
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return fmt.Errorf("%s: connected, but got no greeting within %s", to, c.timeout)
 	}
 	if malformed := (*url.Error)(nil); errors.As(err, &malformed) {
-		err = malformed.Err // without the URL, in which there may be a password
+		err = malformed.Err // drop the URL, which may contain a password
 	}
 	return fmt.Errorf("%s: %w", to, natsError(err))
 }
@@ -137,7 +136,7 @@ func redacted(servers string) string {
 	list := strings.Split(servers, ",")
 	for i, server := range list {
 		if u, err := url.Parse(strings.TrimSpace(server)); err == nil && u.User != nil {
-			// The user goes, too: without a password it is a token.
+			// Remove the user too: a user without a password is a token.
 			u.User = nil
 			list[i] = u.String()
 		} else if at := strings.LastIndexByte(server, '@'); at >= 0 {
@@ -147,7 +146,7 @@ func redacted(servers string) string {
 	return strings.Join(list, ",")
 }
 
-// notice tells the person at the terminal something that is not data.
+// notice prints a status line to standard error.
 func (c *client) notice(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,13 +165,13 @@ func (c *client) onError(_ *nats.Conn, sub *nats.Subscription, err error) {
 		c.notice("Messages arrive faster than they can be shown, %d are lost", dropped)
 		return
 	}
-	// A permission that was refused ends the command, which reports it.
+	// A permission violation ends the command and is reported then.
 	if !errors.Is(err, nats.ErrPermissionViolation) {
 		c.notice("The server says: %v", natsError(err))
 	}
 }
 
-// flush waits until the server has handled all that was sent, and returns what it complained about.
+// flush waits until the server has processed everything sent so far, and returns the last error it reported.
 func (c *client) flush(nc *nats.Conn) error {
 	if err := nc.FlushTimeout(c.timeout); err != nil && !nc.IsClosed() {
 		return fmt.Errorf("the server does not confirm: %w", natsError(err))
@@ -186,7 +185,7 @@ func (c *client) flush(nc *nats.Conn) error {
 	return nil
 }
 
-// natsError drops from an error of the library what it says twice, and its name.
+// natsError removes the "nats: " prefix and repeated words from an error of nats.go.
 func natsError(err error) error {
 	text := strings.TrimPrefix(err.Error(), "nats: ")
 	if errors.Is(err, nats.ErrPermissionViolation) {
@@ -195,15 +194,16 @@ func natsError(err error) error {
 	return errors.New(text)
 }
 
-// untilInterrupted returns a context that ctrl-C ends. A second one kills the program.
+// untilInterrupted returns a context that ctrl-C or SIGTERM cancels. A second signal kills the program.
 func untilInterrupted(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	return ctx, stop
 }
 
-// arguments checks that a command got as many arguments as it has use for.
-func arguments(c *cli.Context, min, max int) error {
+// checkArgs returns a usage error unless the command has between min and max arguments. The first one is a
+// subject.
+func checkArgs(c *cli.Context, min, max int) error {
 	switch n := c.NArg(); {
 	case n < min:
 		return fmt.Errorf("a subject is missing: %s %s", c.Command.HelpName, c.Command.ArgsUsage)
@@ -214,8 +214,8 @@ func arguments(c *cli.Context, min, max int) error {
 	return nil
 }
 
-// counted writes a number with its noun.
-func counted(n int, noun string) string {
+// plural formats a count with its noun, as in "1 reply" or "2 replies".
+func plural(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// waitFor waits until a process has said text on standard error, as it does when it is ready.
+// waitFor waits until the process has written text to standard error.
 func (p *process) waitFor(text string) {
 	p.t.Helper()
 	eventually(p.t, fmt.Sprintf("%q", text), func() bool {
@@ -24,7 +24,7 @@ func (p *process) waitFor(text string) {
 	})
 }
 
-// What differs from run to run in what a person sees.
+// Patterns for output that varies between runs.
 var (
 	clockPattern = regexp.MustCompile(`(?m)^\d\d:\d\d:\d\d\.\d{3} `)
 	tookPattern  = regexp.MustCompile(`after [0-9.]+(µs|ms|s)`)
@@ -33,7 +33,7 @@ var (
 	marginPattern = regexp.MustCompile(fmt.Sprintf("(?m)^ {%d}", margin))
 )
 
-func normal(text string) string {
+func normalize(text string) string {
 	text = clockPattern.ReplaceAllString(text, "TIME ")
 	text = tookPattern.ReplaceAllString(text, "after TOOK")
 	text = inboxPattern.ReplaceAllString(text, "INBOX)")
@@ -73,7 +73,7 @@ func TestPubSub(t *testing.T) {
 		"TIME      #4  orders.empty  (0 bytes)\n" +
 		"TIME      #5  orders.twice  (2 bytes)\n\t-x\n" +
 		"TIME      #6  orders.twice  (2 bytes)\n\t-x\n"
-	if got := normal(sub.out.String()); got != want {
+	if got := normalize(sub.out.String()); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	if !strings.HasSuffix(sub.err.String(), "\n6 messages received\n") {
@@ -122,7 +122,7 @@ func TestRequestReply(t *testing.T) {
 	fixed.waitFor("Answering requests on time")
 
 	stdout, _ = mustRun(t, "now", "request", "time", "--replies", "2", "-H", "K:v")
-	got := normal(stdout)
+	got := normalize(stdout)
 	if !strings.Contains(got, "4 bytes, after TOOK\n\tnoon\n") || !strings.Contains(got, "3 bytes, after TOOK\n\tK: v\n\n\tnow\n") {
 		t.Errorf("got\n%s", got)
 	}
@@ -138,7 +138,7 @@ func TestRequestReply(t *testing.T) {
 	}
 	mustRun(t, "", "pub", "time", "no reply, please")
 	eventually(t, "the last message is shown", func() bool {
-		return strings.Contains(normal(echo.out.String()), "TIME      #5  time  (16 bytes, no reply wanted)\n\tno reply, please\n")
+		return strings.Contains(normalize(echo.out.String()), "TIME      #5  time  (16 bytes, no reply wanted)\n\tno reply, please\n")
 	})
 	echo.signal(syscall.SIGINT)
 	if status := echo.wait(); status != 0 || !strings.HasSuffix(echo.err.String(), "\n4 requests answered\n") {
@@ -196,7 +196,7 @@ func TestConnectErrors(t *testing.T) {
 	refused := closed.Addr().String()
 	closed.Close()
 
-	// Two servers that are not: one says nothing, the other speaks another language.
+	// Two fake servers: one is silent, and the other speaks another protocol.
 	listen := func(greeting string) string {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -242,7 +242,7 @@ func TestTokenInURL(t *testing.T) {
 	mustRun(t, "", "pub", "a", "b", "-s", s.url(), "--token", "t0ken")
 }
 
-// The names are the same for the server and its clients, so that one environment serves both.
+// The server and the client commands read the same variables, so one environment serves both.
 func TestCredentialsInEnvironment(t *testing.T) {
 	s := startServer(t, "--user", "alice", "--pass", "pw")
 	t.Setenv("SHOAL_USER", "alice")

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// startCluster runs servers of which all but the first know only the first.
+// startCluster starts n servers with the first one as their seed, and waits for a full mesh.
 func startCluster(t *testing.T, n int, args ...string) []*server {
 	t.Helper()
 	args = append([]string{"--cluster", "nats://127.0.0.1:-1", "-m", "-1"}, args...)
@@ -62,32 +62,32 @@ func (s *server) page(path string, into any) {
 	}
 }
 
-// guest is a client that stays connected to a server.
-type guest struct {
+// rawClient is a client that speaks the protocol on a plain TCP connection.
+type rawClient struct {
 	t    *testing.T
 	conn net.Conn
 	in   *bufio.Reader
 }
 
 // connect returns a client that has subscribed to a subject.
-func connect(t *testing.T, s *server, subject string) *guest {
+func connect(t *testing.T, s *server, subject string) *rawClient {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(s.url(), "nats://"), patience)
+	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(s.url(), "nats://"), testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	c := &guest{t, conn, bufio.NewReader(conn)}
+	c := &rawClient{t, conn, bufio.NewReader(conn)}
 	fmt.Fprintf(conn, "CONNECT {\"verbose\":false,\"protocol\":1}\r\nSUB %s 1\r\nPING\r\n", subject)
 	c.await("PONG")
 	return c
 }
 
 // await reads until a line that contains text, and returns it.
-func (c *guest) await(text string) string {
+func (c *rawClient) await(text string) string {
 	c.t.Helper()
 	for {
 		line, err := c.in.ReadString('\n')
@@ -101,7 +101,7 @@ func (c *guest) await(text string) string {
 }
 
 // awaitEnd reads until the server closes the connection.
-func (c *guest) awaitEnd() {
+func (c *rawClient) awaitEnd() {
 	c.t.Helper()
 	for {
 		if _, err := c.in.ReadString('\n'); err != nil {
@@ -138,7 +138,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// subscriptions returns how many subscriptions of its peers' clients s knows of.
+// subscriptions returns the number of remote client subscriptions that s knows.
 func (s *server) subscriptions() (n int) {
 	s.t.Helper()
 	var routez struct {
@@ -149,7 +149,7 @@ func (s *server) subscriptions() (n int) {
 	s.page("/routez?subs=1", &routez)
 	for _, r := range routez.Routes {
 		for _, subject := range r.Subjects {
-			if !strings.HasPrefix(subject, "$SYS.") { // those are the servers' own
+			if !strings.HasPrefix(subject, "$SYS.") { // skip the servers' internal subscriptions
 				n++
 			}
 		}
@@ -184,7 +184,8 @@ func TestRouteAuthorization(t *testing.T) {
 	}
 }
 
-// TestLameDuck checks that clients are told and have their time, and that only an interrupt shortens it.
+// TestLameDuck checks that clients are notified and get the full grace period, despite further SIGUSR2 and
+// SIGTERM signals.
 func TestLameDuck(t *testing.T) {
 	servers := startCluster(t, 2, "--lame_duck_duration", "1s", "--lame_duck_grace_period", "700ms")
 	duck := servers[1]
@@ -229,7 +230,7 @@ func TestLameDuck(t *testing.T) {
 	eventually(t, "the route is gone", func() bool { return len(servers[0].routes()) == 0 })
 }
 
-// TestLameDuckEnds has a lame duck wait for a peer that does not see that its route ends, but not for long.
+// TestLameDuckEnds checks that lame duck mode times out when a peer never closes its route.
 func TestLameDuckEnds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes as long as the server gives its peers")
@@ -250,7 +251,7 @@ func TestLameDuckEnds(t *testing.T) {
 	if status := s.wait(); status != 0 {
 		t.Errorf("status %d", status)
 	}
-	if !strings.Contains(s.err.String(), tooSlow) {
+	if !strings.Contains(s.err.String(), shutdownTimeoutWarning) {
 		t.Error("the log does not say that a peer was too slow")
 	}
 }
@@ -267,7 +268,7 @@ func TestInterruptEndsLameDuck(t *testing.T) {
 	}
 }
 
-// TestSignalWhileStarting has a server wait for a peer that never introduces itself.
+// TestSignalWhileStarting stops a server while it waits for the handshake of a silent peer.
 func TestSignalWhileStarting(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -297,7 +298,7 @@ func TestSignalWhileStarting(t *testing.T) {
 	}
 }
 
-// freePort returns a port that nobody listens on.
+// freePort returns an unused port.
 func freePort(t *testing.T) int {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -17,7 +17,7 @@ import (
 	"shoal/node/config"
 )
 
-// clusterFlags returns the flags of a server that is one of several.
+// clusterFlags returns the server's cluster flags.
 func clusterFlags(s *settings) []cli.Flag {
 	o, c := &s.Node, &s.Node.Cluster
 	return []cli.Flag{
@@ -62,7 +62,8 @@ func clusterFlags(s *settings) []cli.Flag {
 	}
 }
 
-// clusterValue is the URL of --cluster: where other servers connect to, and what they have to give.
+// clusterValue is the URL of --cluster: the listen address for routes and the credentials that peers must
+// present.
 type clusterValue struct{ cluster *node.ClusterOptions }
 
 func (v clusterValue) Set(text string) error {
@@ -79,7 +80,7 @@ func (v clusterValue) Set(text string) error {
 		return err
 	}
 	c := *v.cluster
-	c.User, c.Password = "", "" // as nats-server has it; readSettings warns of it
+	c.User, c.Password = "", "" // matches nats-server; readSettings warns about it
 	if u.User != nil {
 		var given bool
 		c.User = u.User.Username()
@@ -102,7 +103,7 @@ func (v clusterValue) Set(text string) error {
 	return nil
 }
 
-// String returns what Set understands, as the library demands of a flag with two names.
+// String returns text that Set accepts. Package cli requires this of a flag with aliases.
 func (v clusterValue) String() string {
 	if v.cluster == nil || v.cluster.Port == 0 {
 		return ""
@@ -114,25 +115,26 @@ func (v clusterValue) String() string {
 	return u.String()
 }
 
-// routesValue are the URLs of --routes, which may be given several times. They replace those of a file.
+// routesValue holds the URLs of --routes. The flag is repeatable and replaces the routes in the configuration
+// file.
 type routesValue struct {
 	routes *[]*url.URL
 	given  *bool
 }
 
 func (v routesValue) Set(text string) error {
-	return eachOf(text, v.routes, v.given, config.RouteURL)
+	return appendList(text, v.routes, v.given, config.RouteURL)
 }
 
-// eachOf adds to list what parse makes of the parts of text, which commas separate. What list has that
-// no flag has given is dropped.
-func eachOf[T any](text string, list *[]T, given *bool, parse func(string) (T, error)) error {
+// appendList parses the comma-separated items of text and appends them to list. If *given is false, it first
+// clears list and sets *given, so that a flag replaces the values from a file.
+func appendList[T any](text string, list *[]T, given *bool, parse func(string) (T, error)) error {
 	if !*given {
 		*list, *given = nil, true
 	}
 	for one := range strings.SplitSeq(text, ",") {
 		if one = strings.TrimSpace(one); one == "" {
-			continue // a list that a script puts together may end with a comma
+			continue // generated lists often end with a comma
 		}
 		parsed, err := parse(one)
 		if err != nil {

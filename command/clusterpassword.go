@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// inviteVariable has an invitation, for where a flag is awkward.
+	// inviteVariable is the environment variable that can replace --invite.
 	inviteVariable = "SHOAL_INVITE"
-	// clusterUser is the user of a cluster that has a password and names none.
+	// clusterUser is the default user name for a cluster with a password file.
 	clusterUser = "cluster"
 )
 
-// prepareCluster completes the options of the cluster by an invitation and by the files with its secrets. Whoever
-// asks for a cluster in any way gets a port for it, where clients are served as well.
+// prepareCluster completes the cluster options from the invitation, the password file and the gossip keys. If
+// clustering is requested without a cluster port, it uses the default port on the client host.
 func (s *settings) prepareCluster(log *slog.Logger) error {
 	invited, source, err := s.invitation()
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *settings) prepareCluster(log *slog.Logger) error {
 		}
 	}
 	if invited != nil {
-		if err := s.accept(invited); err != nil {
+		if err := s.applyInvitation(invited); err != nil {
 			return fmt.Errorf("%s: %w", source, err)
 		}
 	}
@@ -62,8 +62,8 @@ func (s *settings) prepareCluster(log *slog.Logger) error {
 	return err
 }
 
-// readClusterPassword takes the password from its file. If there is none, it becomes fresh, and a file is made
-// unless the settings are only tested.
+// readClusterPassword reads the cluster password from its file. If the file does not exist, it uses fresh and
+// creates the file, except with -t.
 func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err error) {
 	c, file := &s.Node.Cluster, s.ClusterPassFile
 	if c.Password != "" {
@@ -77,7 +77,7 @@ func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err erro
 			c.Password = fresh
 			return nil
 		}
-		made, err := makeSecretFile(file, fresh)
+		made, err := createSecretFile(file, fresh)
 		if err != nil {
 			return err
 		}
@@ -94,12 +94,11 @@ func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err erro
 	return nil
 }
 
-// mayBePassword reports whether somebody may have given the password itself as the name of its file. Those that
-// tools make have letters, digits and the signs of base64, but no dot.
+// mayBePassword reports whether a file name looks like a password that was passed by mistake. Generated
+// passwords use the base64 alphabet, which has no dot.
 func mayBePassword(file string) bool { return !filepath.IsAbs(file) && !strings.Contains(file, ".") }
 
-// invitation returns the invitation that the server has been given, nil if there is none, and the flag or variable
-// that has it.
+// invitation returns the server's invitation, or nil, and the name of the flag or variable that supplied it.
 func (s *settings) invitation() (i *invitation, source string, err error) {
 	value, source := s.invite, "invite"
 	if value == "" {
@@ -110,16 +109,16 @@ func (s *settings) invitation() (i *invitation, source string, err error) {
 		source = inviteVariable
 	}
 	if value == "" {
-		// An unset variable in a script must not start a cluster of its own.
+		// An unset variable in a script must not start a separate cluster.
 		return nil, source, errors.New("is empty, unset it to start a cluster of its own")
 	}
 	token := findToken(value)
 	if !config.IsInvitation(token) {
 		file, err := os.Open(value)
 		if err != nil {
-			// The value is not shown: it may be a token without its beginning.
+			// Do not print the value: it may be a token that lost its prefix.
 			return nil, source, fmt.Errorf("is neither an invitation, which begins with %s, nor the name of a file that can be read: %w",
-				tokenPrefix, reason(err))
+				tokenPrefix, cause(err))
 		}
 		defer file.Close()
 		if token, err = readToken(file); err != nil {
@@ -130,7 +129,8 @@ func (s *settings) invitation() (i *invitation, source string, err error) {
 	return i, source, err
 }
 
-// pipedInvitation returns the invitation in standard input, which can be read only once, if it is to be there.
+// pipedInvitation reads the token from standard input if the invitation is "-". The caller keeps it for
+// reloads, because standard input can be read only once.
 func (s *settings) pipedInvitation(stdin io.Reader) (token string, err error) {
 	if cmp.Or(s.invite, os.Getenv(inviteVariable)) != "-" {
 		return "", nil
@@ -141,11 +141,11 @@ func (s *settings) pipedInvitation(stdin io.Reader) (token string, err error) {
 	return token, nil
 }
 
-// readToken returns the token in a file.
+// readToken reads an invitation token from r, which may contain the whole output of `shoal invite`.
 func readToken(r io.Reader) (string, error) {
-	text, err := io.ReadAll(io.LimitReader(r, 2*longestToken))
+	text, err := io.ReadAll(io.LimitReader(r, 2*maxTokenSize))
 	if err != nil {
-		return "", fmt.Errorf("cannot read the invitation: %w", reason(err))
+		return "", fmt.Errorf("cannot read the invitation: %w", cause(err))
 	}
 	token := findToken(string(text))
 	if token == "" {
@@ -154,8 +154,8 @@ func readToken(r io.Reader) (string, error) {
 	return token, nil
 }
 
-// accept takes over what an invitation says, unless something else has been said already.
-func (s *settings) accept(i *invitation) error {
+// applyInvitation copies an invitation into the cluster options. It returns an error if they conflict.
+func (s *settings) applyInvitation(i *invitation) error {
 	c := &s.Node.Cluster
 	switch {
 	case c.Password != "" && c.Password != i.Password && s.ClusterPassFile != "":

@@ -11,11 +11,11 @@ import (
 	"shoal/node"
 )
 
-// preparedCluster returns the options of a cluster as the server would have them for these flags and a file.
+// preparedCluster returns the cluster options that result from a configuration text and flags.
 func preparedCluster(t *testing.T, file string, args ...string) (node.ClusterOptions, error) {
 	t.Helper()
 	if file != "" {
-		file = configure(t, file)
+		file = writeConfig(t, file)
 	}
 	s, _, err := readSettings(file, false, args)
 	if err != nil {
@@ -25,7 +25,7 @@ func preparedCluster(t *testing.T, file string, args ...string) (node.ClusterOpt
 	return s.Node.Cluster, err
 }
 
-// describe writes what invitations and passwords are about.
+// describe formats the options that invitations and password files affect.
 func describe(c node.ClusterOptions) string {
 	text := fmt.Sprintf("%s:%s@%s:%d %s %v", c.User, c.Password, c.Host, c.Port, c.Name, c.Join)
 	if len(c.Routes) > 0 {
@@ -93,10 +93,10 @@ func TestPrepareCluster(t *testing.T) {
 	}
 }
 
-// TestOnlyTested checks that -t makes no files.
-func TestOnlyTested(t *testing.T) {
+// TestConfigCheckCreatesNoFiles checks that -t does not create the password file.
+func TestConfigCheckCreatesNoFiles(t *testing.T) {
 	password := filepath.Join(t.TempDir(), "pass")
-	path := configure(t, `cluster { authorization { password_file: "`+password+`" } }`)
+	path := writeConfig(t, `cluster { authorization { password_file: "`+password+`" } }`)
 	if status, _, stderr := runCommand("", "-t", "-c", path); status != 0 || exists(password) {
 		t.Errorf("status %d, %s, the file is there: %v", status, stderr, exists(password))
 	}

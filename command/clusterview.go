@@ -7,11 +7,12 @@ import (
 	"shoal/node/monitor"
 )
 
-// mostRTTs is the largest cluster of which all round trips are shown: their number grows with its square.
-const mostRTTs = 32
+// maxRTTMembers is the largest cluster for which all round-trip times are listed. Their number grows
+// quadratically.
+const maxRTTMembers = 32
 
 // Clusterz implements [monitor.Source].
-func (m *monitored) Clusterz() monitor.Clusterz {
+func (m *serverState) Clusterz() monitor.Clusterz {
 	z := monitor.Clusterz{ServerID: m.node.ID(), ServerName: m.node.Name()}
 	if m.settings().Node.Cluster.Port == 0 {
 		return z
@@ -27,7 +28,7 @@ func (m *monitored) Clusterz() monitor.Clusterz {
 	for _, member := range members {
 		v := memberView(&member)
 		v.HasRoute = member.Self || routed[member.ID]
-		if member.Lives() && len(members) <= mostRTTs {
+		if member.Lives() && len(members) <= maxRTTMembers {
 			v.RTTs = roundTrips(cluster, &member, members)
 		}
 		z.Members = append(z.Members, v)
@@ -41,8 +42,8 @@ func (m *monitored) Clusterz() monitor.Clusterz {
 	return z
 }
 
-// routed returns the IDs of servers that answer over a route.
-func (m *monitored) routed() map[string]bool {
+// routed reports, by server ID, which peers respond on a route.
+func (m *serverState) routed() map[string]bool {
 	ids := make(map[string]bool)
 	for _, r := range m.node.Routes() {
 		ids[r.RemoteID] = r.Silent.IsZero()
@@ -56,12 +57,12 @@ func memberView(m *membership.Member) monitor.Member {
 		State: m.State.String(), Liveness: m.Liveness.String(), Since: m.Since.UTC(), Boot: m.Boot.UTC(),
 		Incarnation: m.Incarnation, Cluster: m.Cluster, Version: m.Version,
 		Gossip: m.Gossip, Route: m.Route, Client: m.Client, Monitor: m.Monitor,
-		RTT: roundTrip(m.RTT), Tags: m.Tags,
+		RTT: formatRTT(m.RTT), Tags: m.Tags,
 	}
 }
 
-// roundTrip writes an estimate as coarse as it is.
-func roundTrip(d time.Duration) string {
+// formatRTT formats a round-trip time without false precision. It returns "" for an unknown time.
+func formatRTT(d time.Duration) string {
 	switch {
 	case d <= 0:
 		return ""
@@ -71,7 +72,8 @@ func roundTrip(d time.Duration) string {
 	return d.Round(10 * time.Microsecond).String()
 }
 
-// roundTrips returns the estimated round trips from one member to the others that live.
+// roundTrips returns the estimated round-trip times from one member to the other live members, in
+// milliseconds.
 func roundTrips(c *membership.Cluster, from *membership.Member, all []membership.Member) map[string]float64 {
 	trips := make(map[string]float64)
 	for _, to := range all {

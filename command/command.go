@@ -20,29 +20,28 @@ import (
 
 // Main runs the command line of this process and returns its exit status.
 func Main() int {
-	// The arguments are copied before anything keeps a part of them: the originals get blanked.
-	args := takeSecrets(os.Args)
+	// Copy the arguments before anything refers to them, because secrets in the originals are overwritten.
+	args := hideSecrets(os.Args)
 	return run(args, streams{os.Stdin, os.Stdout, os.Stderr})
 }
 
-// streams are the three files of a command. Tests put buffers in their place.
+// streams holds the standard input, output and error of a command. Tests substitute buffers.
 type streams struct {
 	in  io.Reader
 	out io.Writer
 	err io.Writer
 }
 
-// run executes the command line and returns the exit status. Whatever goes wrong is told in one
-// line, for a person as well as for the log of a service manager; a configuration file may have several
-// faults, with a line for each.
+// run executes the command line and returns the exit status. It prints each error on one line, which suits
+// both terminals and service logs. A configuration file can yield several errors.
 func run(args []string, std streams) int {
 	if len(args) == 3 && slices.Contains([]string{"-h", "-help", "--help"}, args[1]) && !strings.HasPrefix(args[2], "-") {
-		args = []string{args[0], "help", args[2]} // the library knows the names of commands there, but not "all"
+		args = []string{args[0], "help", args[2]} // package cli accepts a command name after --help, but not "all"
 	}
 	app := newApp(args, std)
 	if err := app.Run(flagsFirst(app, args)); err != nil {
 		if config.HasInvitation(err.Error()) {
-			err = config.ErrInvitation // scripts keep what they print
+			err = config.ErrInvitation // keep the token out of the logs of scripts
 		}
 		var several config.Errors
 		if !errors.As(err, &several) {
@@ -96,7 +95,7 @@ func newApp(args []string, std streams) *cli.App {
 				return errors.New("--invite: is empty, leave it out to start a cluster of its own")
 			}
 			for _, name := range c.LocalFlagNames() {
-				// Names are told to others, and files would be called like it.
+				// A misplaced token would leak as a server name or a file name.
 				if name != "invite" && config.HasInvitation(c.String(name)) {
 					return fmt.Errorf("%s: %w", dashed(name), config.ErrInvitation)
 				}
@@ -110,7 +109,7 @@ func newApp(args []string, std streams) *cli.App {
 			return start(c.Context, settings, args[1:], std)
 		},
 		OnUsageError: usageError,
-		// The library would print what run prints, and exit under its feet.
+		// By default, package cli prints the error and exits. Leave that to the caller.
 		ExitErrHandler: func(*cli.Context, error) {},
 		// A header may contain a comma.
 		DisableSliceFlagSeparator: true,
@@ -120,9 +119,9 @@ func newApp(args []string, std streams) *cli.App {
 		ErrWriter:                 std.err,
 	}
 	app.CustomAppHelpTemplate = serverHelp(app, slices.Contains(args, allHelp))
-	app.Flags = append(app.Flags, cli.HelpFlag) // the library leaves it out where there is a command of that name
+	app.Flags = append(app.Flags, cli.HelpFlag) // package cli omits the flag when a help command exists
 	for _, command := range app.Commands {
-		// Without it, the subject "help" could not be used.
+		// Allow "help" as a subject.
 		command.HideHelpCommand = true
 		command.OnUsageError = usageError
 		command.Before = refuseServerFlags
@@ -134,8 +133,8 @@ func newApp(args []string, std streams) *cli.App {
 // refuseServerFlags keeps `shoal -p 4333 pub …` from ignoring the port silently.
 func refuseServerFlags(c *cli.Context) error {
 	server := c.Lineage()[1]
-	// Some have their values from the environment, where they are meant for all commands. Those
-	// are not counted, and come last among the names.
+	// NumFlags ignores flags set by the environment, which applies to all commands. Such flags come last in
+	// LocalFlagNames.
 	if server.NumFlags() > 0 {
 		return fmt.Errorf("%s: is a flag of the server; the flags of %q come after it", dashed(server.LocalFlagNames()[0]), c.Command.HelpName)
 	}

@@ -14,21 +14,21 @@ import (
 	"time"
 )
 
-// patience is how long a test waits for what should happen at once. It is long, since a machine
-// that runs tests may have other things to do.
-const patience = 20 * time.Second
+// testTimeout limits the wait for events that should be immediate. It is long because the machine may be
+// busy.
+const testTimeout = 20 * time.Second
 
-// binary is the shoal that the process tests run.
+// binary is the path of the executable that the process tests run.
 var binary string
 
 func TestMain(m *testing.M) {
 	os.Exit(func() int {
-		// The environment of whoever runs the tests must not decide their outcome.
+		// The user's environment must not affect the tests.
 		for _, name := range []string{"SHOAL_URL", "NATS_URL", "SHOAL_USER", "SHOAL_PASS", "SHOAL_AUTH", gossipKeyVariable, "SHOAL_NODE",
 			"NOTIFY_SOCKET"} {
 			os.Unsetenv(name)
 		}
-		// Nor must servers of theirs be mistaken for those of the tests.
+		// Keep the admin sockets apart from those of the user's own servers.
 		dir, err := os.MkdirTemp("", "shoal")
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 		}
 		defer os.RemoveAll(dir)
 		os.Setenv("XDG_RUNTIME_DIR", dir)
-		// A name that nobody else uses: `shoal --signal` looks for processes of the same name.
+		// Use a unique name, because `shoal --signal` finds servers by executable name.
 		binary = filepath.Join(dir, fmt.Sprintf("shoal-test-%d", os.Getpid()))
 		build := exec.Command("go", "build", "-o", binary, "..")
 		build.Stderr = os.Stderr
@@ -48,7 +48,7 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// buffer is a bytes.Buffer that may be read while somebody writes.
+// buffer is a bytes.Buffer that is safe for concurrent use.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -73,7 +73,7 @@ func runCommand(stdin string, args ...string) (status int, stdout, stderr string
 	return status, out.String(), errs.String()
 }
 
-// process is a shoal that runs as a process of its own.
+// process is a shoal child process.
 type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
@@ -83,13 +83,13 @@ type process struct {
 	status int // valid after exited
 }
 
-// startProcess starts a shoal; the end of the test kills it.
+// startProcess starts shoal and kills it when the test ends.
 func startProcess(t *testing.T, args ...string) *process {
 	t.Helper()
 	return startProcessBy(t, exec.Command(binary), args...)
 }
 
-// startProcessBy is startProcess for a command that becomes a shoal.
+// startProcessBy is like startProcess, but runs cmd, which must exec shoal.
 func startProcessBy(t *testing.T, cmd *exec.Cmd, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, cmd: cmd, exited: make(chan struct{})}
@@ -131,18 +131,18 @@ func (p *process) wait() int {
 	select {
 	case <-p.exited:
 		return p.status
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		p.t.Fatal("the process does not end")
 		return 0
 	}
 }
 
-// eventually waits until what holds.
+// eventually polls until holds returns true. what describes the condition.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	for !holds() {
 		select {
 		case <-tick.C:

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// configure writes a configuration file, and returns its path.
-func configure(t *testing.T, text string) string {
+// writeConfig writes a configuration file and returns its path.
+func writeConfig(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "shoal.conf")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -20,7 +20,7 @@ func configure(t *testing.T, text string) string {
 }
 
 func TestFlagsOverrideFile(t *testing.T) {
-	path := configure(t, `
+	path := writeConfig(t, `
 		port: 4333, host: "1.2.3.4", server_name: file, max_payload: 5KB, debug: true, logtime: false, pid_file: p
 		cluster { port: 6333, name: file, routes: [ nats://a:1, nats://b:1 ], join: [ c ], pool_size: 3, no_advertise: true }
 		authorization { user: u, password: p }
@@ -49,21 +49,21 @@ func TestFlagsOverrideFile(t *testing.T) {
 	}
 }
 
-func TestEnvironmentYieldsToUsersOfFile(t *testing.T) {
+func TestFileUsersOverrideEnvironment(t *testing.T) {
 	t.Setenv("SHOAL_USER", "me")
 	t.Setenv("SHOAL_PASS", "mine")
-	s, _, err := readSettings(configure(t, "authorization { token: x }"), false, nil)
+	s, _, err := readSettings(writeConfig(t, "authorization { token: x }"), false, nil)
 	if err != nil || s.Auth.Token != "x" || s.Auth.User != "" {
 		t.Errorf("got %+v, %v", s.Auth, err)
 	}
-	s, _, err = readSettings(configure(t, "port: 4333"), false, nil)
+	s, _, err = readSettings(writeConfig(t, "port: 4333"), false, nil)
 	if err != nil || s.Auth.User != "me" {
 		t.Errorf("got %+v, %v", s.Auth, err)
 	}
 }
 
 func TestConfigIsTested(t *testing.T) {
-	good := configure(t, "port: 4333\naccounts { A { users: [ { user: a, password: b } ] } }")
+	good := writeConfig(t, "port: 4333\naccounts { A { users: [ { user: a, password: b } ] } }")
 	status, stdout, stderr := runCommand("", "-c", good, "-t")
 	if want := "shoal: configuration file " + good + " is valid (sha256:"; status != 0 || !strings.HasPrefix(stdout, want) || stderr != "" {
 		t.Errorf("status %d, %q, %q", status, stdout, stderr)
@@ -78,13 +78,13 @@ func TestConfigIsTested(t *testing.T) {
 		{"authorization { user: a, password: 5 }", "FILE:1:26: authorization.password: has to be a text"},
 		{"cluster { gossip { key_file: /nowhere } }", "FILE:1:20: gossip_key: cannot read /nowhere: no such file"},
 	} {
-		path := configure(t, tt.text)
+		path := writeConfig(t, tt.text)
 		status, stdout, stderr := runCommand("", "-t", "--config", path)
 		if want := "shoal: " + strings.ReplaceAll(tt.want, "FILE", path); status != 1 || !strings.HasPrefix(stderr, want) || stdout != "" {
 			t.Errorf("status %d, %q, %q\nwant %q", status, stdout, stderr, want)
 		}
 	}
-	path := configure(t, "jetstream {}")
+	path := writeConfig(t, "jetstream {}")
 	status, stdout, stderr = runCommand("", "-t", "--config", path, "--ignore_unsupported")
 	if status != 0 || !strings.Contains(stdout, "is valid") || !strings.HasPrefix(stderr, "shoal: "+path+":1:1: jetstream: shoal has no JetStream: ignored") {
 		t.Errorf("status %d, %q, %q", status, stdout, stderr)
@@ -98,7 +98,7 @@ func TestConfigIsTested(t *testing.T) {
 }
 
 func TestServerWithConfig(t *testing.T) {
-	path := configure(t, `
+	path := writeConfig(t, `
 		server_name: configured
 		http: "127.0.0.1:-1"
 		http_base_path: /a
@@ -134,8 +134,8 @@ func TestServerWithConfig(t *testing.T) {
 	}
 }
 
-func TestOptionsKeepTheirPlaces(t *testing.T) {
-	s, _, err := readSettings(configure(t, "cluster { port: 7000\nname: _x\npool_size: 3 }\nmappings { a: b }"), false, nil)
+func TestOptionPositions(t *testing.T) {
+	s, _, err := readSettings(writeConfig(t, "cluster { port: 7000\nname: _x\npool_size: 3 }\nmappings { a: b }"), false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,7 @@ import (
 	"shoal/node/config"
 )
 
-// TestDefaultMonitoring starts a server that is told nothing of monitoring. Whether the port is free is not up to
-// the test.
+// TestDefaultMonitoring starts a server without monitoring flags. The default port may or may not be free.
 func TestDefaultMonitoring(t *testing.T) {
 	s := startPlainServer(t, exec.Command(binary))
 	want := "No dashboard, since port 8222 is not free; --http_port PORT gives one\n"
@@ -27,19 +26,19 @@ func TestDefaultMonitoring(t *testing.T) {
 	eventually(t, want, func() bool { return strings.Contains(s.err.String(), want) })
 }
 
-// TestTakenPort goes from one kind of wish for a port that is taken to the next, as reloads do.
+// TestTakenPort switches a busy monitoring port between off, default and explicit, as reloads do.
 func TestTakenPort(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	wish := func(m config.Monitor) *settings { return &settings{Settings: &config.Settings{Monitor: m}} }
-	off := wish(config.Monitor{})
-	standard := wish(config.Monitor{Host: "127.0.0.1", Port: portOf(listener.Addr()), Optional: true})
-	wanted := wish(config.Monitor{Host: "127.0.0.1", Port: standard.Monitor.Port})
+	withMonitor := func(m config.Monitor) *settings { return &settings{Settings: &config.Settings{Monitor: m}} }
+	off := withMonitor(config.Monitor{})
+	standard := withMonitor(config.Monitor{Host: "127.0.0.1", Port: portOf(listener.Addr()), Optional: true})
+	wanted := withMonitor(config.Monitor{Host: "127.0.0.1", Port: standard.Monitor.Port})
 	var log buffer
-	x := &extras{}
+	x := &endpoints{}
 	next := func(from, to *settings) error {
 		y, err := x.next(from, to, nil)
 		if err == nil {
@@ -50,7 +49,7 @@ func TestTakenPort(t *testing.T) {
 	}
 	for i, tt := range []struct {
 		from, to *settings
-		lines    int // in the log by then
+		lines    int // total log lines after the step
 	}{{off, standard, 1}, {standard, standard, 1}, {standard, off, 1}, {off, standard, 2}} {
 		err := next(tt.from, tt.to)
 		if lines := strings.Count(log.String(), "No dashboard"); err != nil || x.monitoring != nil || lines != tt.lines {
@@ -62,11 +61,11 @@ func TestTakenPort(t *testing.T) {
 	}
 }
 
-// TestMonitoringMoves has a port change from one address to a wider one, which overlap.
+// TestMonitoringMoves moves the monitoring port between two overlapping addresses.
 func TestMonitoringMoves(t *testing.T) {
 	port := strconv.Itoa(freePort(t))
 	narrow, wide := `http: "127.0.0.1:`+port+`"`, `http: "0.0.0.0:`+port+`"`
-	path := configure(t, narrow)
+	path := writeConfig(t, narrow)
 	s := startServer(t, "-c", path)
 	answers := func(when string) {
 		t.Helper()
@@ -101,15 +100,15 @@ func TestDashboardURL(t *testing.T) {
 		{"http", "shoal-1.example", "", "http://shoal-1.example:8222/"},
 	} {
 		h := &httpServer{scheme: tt.scheme, host: tt.host, addr: &net.TCPAddr{Port: 8222}}
-		if got := h.page(tt.base); got != tt.want {
+		if got := h.dashboardURL(tt.base); got != tt.want {
 			t.Errorf("%s on %q below %q: %s, want %s", tt.scheme, tt.host, tt.base, got, tt.want)
 		}
 	}
 }
 
-// TestMonitoringPortFlags checks what is left of the default, and of a file, when a flag says something.
+// TestMonitoringPortFlags checks how flags override the default and the configuration file.
 func TestMonitoringPortFlags(t *testing.T) {
-	file := configure(t, `http: "10.0.0.1:8000"`)
+	file := writeConfig(t, `http: "10.0.0.1:8000"`)
 	standard := newSettings().Monitor
 	for _, tt := range []struct {
 		path, args string
@@ -122,10 +121,10 @@ func TestMonitoringPortFlags(t *testing.T) {
 		{file, "", config.Monitor{Host: "10.0.0.1", Port: 8000}},
 		{file, "--http_port 0", config.Monitor{Host: "10.0.0.1"}},
 		{file, "-m 0 -ms 8443", config.Monitor{Host: "10.0.0.1", HTTPSPort: 8443}},
-		{configure(t, "http: 0"), "", config.Monitor{}},
-		{configure(t, "http_port: 0"), "", config.Monitor{}},
-		{configure(t, "http_base_path: /a"), "", config.Monitor{BasePath: "/a"}},
-		{configure(t, "port: 4333"), "", config.Monitor{}},
+		{writeConfig(t, "http: 0"), "", config.Monitor{}},
+		{writeConfig(t, "http_port: 0"), "", config.Monitor{}},
+		{writeConfig(t, "http_base_path: /a"), "", config.Monitor{BasePath: "/a"}},
+		{writeConfig(t, "port: 4333"), "", config.Monitor{}},
 	} {
 		s, _, err := readSettings(tt.path, false, strings.Fields(tt.args))
 		if err != nil {

@@ -16,10 +16,10 @@ import (
 	"shoal/node/config"
 )
 
-// gossipKeyVariable has the keys of gossip, separated by commas, for where a file is awkward.
+// gossipKeyVariable is the environment variable that can replace the key file. It holds comma-separated keys.
 const gossipKeyVariable = "SHOAL_GOSSIP_KEY"
 
-// gossipFlags returns the flags of a server that finds the others by gossip.
+// gossipFlags returns the server's gossip flags.
 func gossipFlags(s *settings) []cli.Flag {
 	c := &s.Node.Cluster
 	return []cli.Flag{
@@ -44,7 +44,8 @@ func gossipFlags(s *settings) []cli.Flag {
 	}
 }
 
-// joinValue are the addresses of --join, which may be given several times. They replace those of a file.
+// joinValue holds the addresses of --join. The flag is repeatable and replaces the addresses in the
+// configuration file.
 type joinValue struct {
 	addrs *[]string
 	given *bool
@@ -52,10 +53,10 @@ type joinValue struct {
 
 func (v joinValue) Set(text string) error {
 	if strings.Trim(text, ", ") == "" {
-		// An unset variable in a script must not start a server that stays alone.
+		// An unset variable in a script must not start a standalone server.
 		return errors.New("names no server, write host or host:6222")
 	}
-	return eachOf(text, v.addrs, v.given, func(one string) (string, error) { return one, config.CheckJoin(one) })
+	return appendList(text, v.addrs, v.given, func(one string) (string, error) { return one, config.CheckJoin(one) })
 }
 
 func (v joinValue) String() string {
@@ -65,7 +66,7 @@ func (v joinValue) String() string {
 	return strings.Join(*v.addrs, ",")
 }
 
-// profileValue is the name of a profile as the value of a flag.
+// profileValue is a flag value for a gossip profile.
 type profileValue struct{ profile *membership.Profile }
 
 func (v profileValue) Set(text string) error {
@@ -84,7 +85,7 @@ func (v profileValue) String() string {
 	return v.profile.String()
 }
 
-// gossipKeys returns the keys of gossip: those in the file, or else in the environment.
+// gossipKeys returns the gossip keys from the key file, or else from the environment.
 func (s *settings) gossipKeys(log *slog.Logger) ([][]byte, error) {
 	name, text := "gossip_key", ""
 	switch file := s.GossipKeyFile; {
@@ -113,14 +114,14 @@ func (s *settings) gossipKeys(log *slog.Logger) ([][]byte, error) {
 	return keys, nil
 }
 
-// writeKeys replaces the keys in a file, all at once, so that no server ever finds half of them.
+// writeKeys replaces the gossip keys in a file atomically.
 func writeKeys(path string, keys [][]byte) error {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real
 	}
 	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // with mode 0600
 	if err != nil {
-		return fmt.Errorf("cannot write beside %s: %w", path, reason(err))
+		return fmt.Errorf("cannot write beside %s: %w", path, cause(err))
 	}
 	for _, key := range keys {
 		if err == nil {
@@ -135,12 +136,12 @@ func writeKeys(path string, keys [][]byte) error {
 	}
 	if err != nil {
 		os.Remove(file.Name())
-		return fmt.Errorf("cannot write %s: %w", path, reason(err))
+		return fmt.Errorf("cannot write %s: %w", path, cause(err))
 	}
 	return nil
 }
 
-// parseKeys reads keys, one a line or separated by commas. Its errors do not show them.
+// parseKeys parses gossip keys separated by newlines or commas. Its errors never contain a key.
 func parseKeys(text string) ([][]byte, error) {
 	var keys [][]byte
 	for i, line := range strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == ',' }) {
@@ -171,21 +172,21 @@ func parseKey(text string) ([]byte, error) {
 	return nil, fmt.Errorf("is %d bytes long, use 16, 24 or 32; shoal keys generate makes one", len(key))
 }
 
-// openStateDir makes sure that the server can keep its state.
+// openStateDir creates the state directory and checks that it is writable.
 func openStateDir(dir string) error {
 	if dir == "" {
 		return nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("--state_dir: cannot make %s: %w", dir, reason(err))
+		return fmt.Errorf("--state_dir: cannot make %s: %w", dir, cause(err))
 	}
 	probe, err := os.CreateTemp(dir, ".probe.*")
 	if err != nil {
-		return fmt.Errorf("--state_dir: cannot write to %s: %w", dir, reason(err))
+		return fmt.Errorf("--state_dir: cannot write to %s: %w", dir, cause(err))
 	}
 	probe.Close()
 	if err := os.Remove(probe.Name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("--state_dir: cannot remove from %s: %w", dir, reason(err))
+		return fmt.Errorf("--state_dir: cannot remove from %s: %w", dir, cause(err))
 	}
 	return nil
 }

@@ -11,18 +11,16 @@ import (
 	"shoal/node/config"
 )
 
-// The help is laid out here and not by the templates of the library, which know neither the width
-// of a terminal nor the order of our flags. It is plain text, which is a template, too.
 const (
 	helpWidth  = 80
 	helpColumn = 31 // where descriptions begin
 )
 
-// allHelp is the word after help, or --help, that asks for all flags of the server.
+// allHelp is the argument of help or --help that lists all server flags.
 const allHelp = "all"
 
-// firstFlags are the flags of the server that people need first.
-var firstFlags = []string{"config", "addr", "port", "user", "pass", "tlscert", "tlskey", "join", "cluster_pass_file", "log", "debug", "http_port"}
+// commonFlags are the server flags that the short help lists.
+var commonFlags = []string{"config", "addr", "port", "user", "pass", "tlscert", "tlskey", "join", "cluster_pass_file", "log", "debug", "http_port"}
 
 // helpCommand is `shoal help`.
 func helpCommand(std streams) *cli.Command {
@@ -32,7 +30,7 @@ func helpCommand(std streams) *cli.Command {
 		ArgsUsage: "[COMMAND|" + allHelp + "]",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return exactly(c, 1)
+				return exactArgs(c, 1)
 			}
 			text := c.App.CustomAppHelpTemplate
 			if name := c.Args().First(); name != "" && name != allHelp {
@@ -57,7 +55,7 @@ func versionCommand() *cli.Command {
 		Name:  "version",
 		Usage: "show the version, as --version does",
 		Action: func(c *cli.Context) error {
-			if err := exactly(c, 0); err != nil {
+			if err := exactArgs(c, 0); err != nil {
 				return err
 			}
 			cli.ShowVersion(c)
@@ -66,7 +64,7 @@ func versionCommand() *cli.Command {
 	}
 }
 
-// serverHelp is the answer to `shoal --help`, with all flags or those that people need first.
+// serverHelp returns the text of `shoal --help`, with all flags or only the common ones.
 func serverHelp(app *cli.App, all bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "shoal %s, %s\n", app.Version, app.Usage)
@@ -89,7 +87,7 @@ func serverHelp(app *cli.App, all bool) string {
 	} else {
 		b.WriteString("\nFlags of the server (shoal help " + allHelp + " has the others):\n")
 		for _, flag := range app.Flags {
-			if slices.Contains(firstFlags, flag.Names()[0]) {
+			if slices.Contains(commonFlags, flag.Names()[0]) {
 				flagEntry(&b, flag)
 			}
 		}
@@ -100,7 +98,7 @@ func serverHelp(app *cli.App, all bool) string {
 	return b.String()
 }
 
-// commandHelp is the answer to `shoal COMMAND --help`.
+// commandHelp returns the text of `shoal COMMAND --help`.
 func commandHelp(c *cli.Command) string {
 	var b strings.Builder
 	usage := "shoal " + c.Name
@@ -139,7 +137,7 @@ func helpFlags(b *strings.Builder, flags []cli.Flag) {
 	}
 }
 
-// flagEntry writes a flag with what it does.
+// flagEntry writes the help entry of a flag.
 func flagEntry(b *strings.Builder, flag cli.Flag) {
 	f, ok := flag.(cli.DocGenerationFlag)
 	if !ok {
@@ -159,8 +157,8 @@ func flagEntry(b *strings.Builder, flag cli.Flag) {
 	entry(b, name, usage)
 }
 
-// splitUsage takes the word in backquotes, which stands for the flag's value, out of usage. Where
-// it would end the text after a comma, it is there for its own sake only.
+// splitUsage extracts the backquoted placeholder for the flag's value from usage. A placeholder that ends the
+// text after a comma is removed from the text.
 func splitUsage(usage string) (text, placeholder string) {
 	before, rest, ok := strings.Cut(usage, "`")
 	if !ok {
@@ -195,8 +193,8 @@ func entry(b *strings.Builder, name, text string) {
 	paragraph(b, name, helpColumn, text)
 }
 
-// paragraph writes text from a column on, wrapped to the width of a terminal. What comes before
-// the column in the first line is lead.
+// paragraph writes text indented to column and wrapped to the terminal width. lead fills the indentation of
+// the first line.
 func paragraph(b *strings.Builder, lead string, column int, text string) {
 	line := lead + strings.Repeat(" ", column-len(lead))
 	separator := ""

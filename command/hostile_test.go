@@ -18,10 +18,10 @@ import (
 	"time"
 )
 
-// TestHostileHTTP has the monitoring port meet those who mean no good. Clients notice nothing of it, and
-// whoever asks in earnest is answered.
+// TestHostileHTTP attacks the monitoring port. NATS clients and legitimate HTTP requests must still be
+// served.
 func TestHostileHTTP(t *testing.T) {
-	const crowdSize = 1000
+	const attackers = 1000
 	s := startServer(t, "-m", "-1")
 	monitor := strings.TrimPrefix(s.urls.Monitoring[0], "http://")
 	ctx, stop := context.WithCancel(context.Background())
@@ -33,13 +33,13 @@ func TestHostileHTTP(t *testing.T) {
 
 	open := func(send string) net.Conn {
 		t.Helper()
-		nc, err := net.DialTimeout("tcp", monitor, patience)
+		nc, err := net.DialTimeout("tcp", monitor, testTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { nc.Close() })
-		nc.SetDeadline(time.Now().Add(patience))
-		_, _ = io.WriteString(nc, send) // it may be closed already
+		nc.SetDeadline(time.Now().Add(testTimeout))
+		_, _ = io.WriteString(nc, send) // the server may have closed the connection
 		return nc
 	}
 	healthy := func() {
@@ -50,13 +50,13 @@ func TestHostileHTTP(t *testing.T) {
 	}
 
 	var idle []net.Conn
-	for i := range crowdSize {
-		send := "" // says nothing
+	for i := range attackers {
+		send := "" // silent connection
 		switch i % 3 {
 		case 1:
-			send = "GET /varz HTTP/1.1\r\nHost: localhost\r\nX-Slow: " // and no end of it
+			send = "GET /varz HTTP/1.1\r\nHost: localhost\r\nX-Slow: " // unfinished header
 		case 2:
-			send = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n" // and stays
+			send = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n" // idle after one request
 		}
 		idle = append(idle, open(send))
 	}
@@ -70,7 +70,7 @@ func TestHostileHTTP(t *testing.T) {
 			nc.Close()
 		})
 	}
-	eventually(t, "most of the crowd has gone", func() bool { return gone.Load() >= crowdSize-mostHTTPConnections })
+	eventually(t, "most of the crowd has gone", func() bool { return gone.Load() >= attackers-maxHTTPConnections })
 
 	for what, send := range map[string]string{
 		"a long path":    "GET /varz?" + strings.Repeat("x", 1<<20) + " HTTP/1.1\r\nHost: localhost\r\n\r\n",
@@ -93,8 +93,8 @@ func TestHostileHTTP(t *testing.T) {
 		_, _ = rand.Read(noise)
 		open(string(noise)).Close()
 	}
-	// They ask for more than they read.
-	for range 2 * mostHTTPConnections {
+	// These connections never read their responses.
+	for range 2 * maxHTTPConnections {
 		open(strings.Repeat("GET /debug/vars HTTP/1.1\r\nHost: localhost\r\n\r\n", 100))
 	}
 	healthy()
@@ -112,9 +112,9 @@ func TestHostileHTTP(t *testing.T) {
 	}
 }
 
-func TestCrowd(t *testing.T) {
-	c := newCrowd(3)
-	c.fresh = 0
+func TestConnLimiter(t *testing.T) {
+	c := newConnLimiter(3)
+	c.grace = 0
 	conns := make([]net.Conn, 6)
 	for i := range conns {
 		var other net.Conn
@@ -124,7 +124,7 @@ func TestCrowd(t *testing.T) {
 	}
 	want := func(i int, state http.ConnState, surplus net.Conn) {
 		t.Helper()
-		if got := c.note(conns[i], state); got != surplus {
+		if got := c.update(conns[i], state); got != surplus {
 			t.Errorf("when %d becomes %v, the wrong one goes, or none", i, state)
 		}
 	}
@@ -133,69 +133,69 @@ func TestCrowd(t *testing.T) {
 	want(1, http.StateNew, nil)
 	want(2, http.StateNew, nil)
 	want(1, http.StateActive, nil)
-	want(1, http.StateIdle, nil)     // waits again, less long than 2
-	want(3, http.StateNew, conns[2]) // it has waited longest
+	want(1, http.StateIdle, nil)     // idle again, but more recently than 2
+	want(3, http.StateNew, conns[2]) // idle longest
 	want(3, http.StateActive, nil)   // 0 and 3 are busy
-	want(4, http.StateNew, conns[1]) // the only one that waits
+	want(4, http.StateNew, conns[1]) // the only idle connection
 	want(4, http.StateActive, nil)   // all are busy
-	want(5, http.StateNew, conns[0]) // it has been busy longest
+	want(5, http.StateNew, conns[0]) // busy longest
 	want(5, http.StateClosed, nil)
 	want(0, http.StateNew, nil)
 }
 
-// visitor is a connection from some address.
-type visitor struct {
+// fakeConn is a connection with a chosen remote address.
+type fakeConn struct {
 	net.Conn
 	address string
 }
 
-func (v *visitor) RemoteAddr() net.Addr {
+func (v *fakeConn) RemoteAddr() net.Addr {
 	return &net.TCPAddr{IP: net.ParseIP(v.address), Port: 1}
 }
 
-// TestCrowdIsFair checks that whoever has many connections cannot have those of others closed.
-func TestCrowdIsFair(t *testing.T) {
-	c := newCrowd(4)
-	honest, busy := &visitor{address: "10.0.0.1"}, &visitor{address: "10.0.0.1"}
-	c.note(honest, http.StateNew)
-	c.note(busy, http.StateNew)
-	c.note(busy, http.StateActive)
-	var greedy []*visitor
+// TestConnLimiterIsFair checks that a host with many connections cannot displace those of other hosts.
+func TestConnLimiterIsFair(t *testing.T) {
+	c := newConnLimiter(4)
+	honest, busy := &fakeConn{address: "10.0.0.1"}, &fakeConn{address: "10.0.0.1"}
+	c.update(honest, http.StateNew)
+	c.update(busy, http.StateNew)
+	c.update(busy, http.StateActive)
+	var greedy []*fakeConn
 	for range 20 {
-		v := &visitor{address: "10.0.0.2"}
-		surplus := c.note(v, http.StateNew)
-		c.note(v, http.StateActive)
+		v := &fakeConn{address: "10.0.0.2"}
+		surplus := c.update(v, http.StateNew)
+		c.update(v, http.StateActive)
 		if greedy = append(greedy, v); len(greedy) > 3 && surplus != greedy[len(greedy)-3] {
 			t.Fatalf("connection %d: the wrong one goes", len(greedy))
 		}
 	}
-	if c.visits[honest].host == "" || c.visits[busy].host == "" {
+	if c.conns[honest].host == "" || c.conns[busy].host == "" {
 		t.Error("somebody with few connections has lost one")
 	}
 }
 
-// TestCrowdLetsNewcomersAsk checks that connections which are busy make room, rather than one whose request is
-// on the way.
-func TestCrowdLetsNewcomersAsk(t *testing.T) {
-	c := newCrowd(3)
-	c.fresh = time.Hour
-	busy := []*visitor{{address: "::1"}, {address: "::1"}}
+// TestConnLimiterProtectsNewConnections checks that busy connections are closed before one whose request is
+// in transit.
+func TestConnLimiterProtectsNewConnections(t *testing.T) {
+	c := newConnLimiter(3)
+	c.grace = time.Hour
+	busy := []*fakeConn{{address: "::1"}, {address: "::1"}}
 	for _, v := range busy {
-		c.note(v, http.StateNew)
-		c.note(v, http.StateActive)
+		c.update(v, http.StateNew)
+		c.update(v, http.StateActive)
 	}
-	c.note(&visitor{address: "::1"}, http.StateNew)
+	c.update(&fakeConn{address: "::1"}, http.StateNew)
 	for _, v := range busy {
-		if surplus := c.note(&visitor{address: "::1"}, http.StateNew); surplus != v {
+		if surplus := c.update(&fakeConn{address: "::1"}, http.StateNew); surplus != v {
 			t.Error("the wrong one goes")
 		}
 	}
 }
 
-// echo sends messages to itself until ctx ends, each when the one before has come back, and returns how
-// many there were. None may take long.
+// echo sends messages to itself, one at a time, until ctx ends, and returns their number. A timeout fails the
+// test.
 func echo(ctx context.Context, t *testing.T, s *server) (n int) {
-	nc, err := net.DialTimeout("tcp", strings.TrimPrefix(s.url(), "nats://"), patience)
+	nc, err := net.DialTimeout("tcp", strings.TrimPrefix(s.url(), "nats://"), testTimeout)
 	if err != nil {
 		t.Error(err)
 		return 0
@@ -204,7 +204,7 @@ func echo(ctx context.Context, t *testing.T, s *server) (n int) {
 	lines := bufio.NewReader(nc)
 	say := func(line, want string) bool {
 		begun := time.Now()
-		nc.SetDeadline(begun.Add(patience))
+		nc.SetDeadline(begun.Add(testTimeout))
 		if _, err := io.WriteString(nc, line); err != nil {
 			t.Error(err)
 			return false

@@ -11,10 +11,10 @@ import (
 	"strings"
 )
 
-// anyOrigin among the origins stands for all pages there are.
+// anyOrigin allows every origin.
 const anyOrigin = "*"
 
-// checkOrigins returns an error if one of the origins is none.
+// checkOrigins returns an error if an origin is malformed.
 func checkOrigins(origins []string) error {
 	for _, o := range origins {
 		u, err := url.Parse(o)
@@ -25,9 +25,9 @@ func checkOrigins(origins []string) error {
 	return nil
 }
 
-// againstPages returns a handler that keeps the pages of another one from what browsers show from elsewhere,
-// except from the origins that are configured. Their own page may read them.
-func (m *monitored) againstPages(pages http.Handler) http.Handler {
+// restrictOrigins wraps pages so that scripts in a browser can read them only from the same origin or a
+// configured one.
+func (m *serverState) restrictOrigins(pages http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s := m.settings()
 		if isLocal(r) && !s.isHost(r.Host) {
@@ -51,11 +51,11 @@ func isLocal(r *http.Request) bool {
 	return ok && addr.IP.IsLoopback()
 }
 
-// isHost reports whether the server is called so. Any other name may be that of a page whose owner has it
-// lead here, so that the browser takes the answers for his own.
+// isHost reports whether hostport is an IP address or a known name of this server. Any other name may be a
+// DNS rebinding attack.
 func (s *settings) isHost(hostport string) bool {
 	host := (&url.URL{Host: hostport}).Hostname()
-	if _, err := netip.ParseAddr(host); err == nil || host == "" { // no browser leaves it out
+	if _, err := netip.ParseAddr(host); err == nil || host == "" { // browsers always send a host
 		return true
 	}
 	machine, _ := os.Hostname()

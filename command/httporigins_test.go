@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// ask returns the answer to a request that says that it goes to host and comes from a page of origin.
-func ask(t *testing.T, url, host, origin string) (*http.Response, string) {
+// getWithOrigin sends a GET request with the given Host and Origin headers.
+func getWithOrigin(t *testing.T, url, host, origin string) (*http.Response, string) {
 	t.Helper()
 	r, err := http.NewRequest(http.MethodGet, url, nil)
 	if err != nil {
@@ -23,7 +23,7 @@ func ask(t *testing.T, url, host, origin string) (*http.Response, string) {
 	if origin != "" {
 		r.Header.Set("Origin", origin)
 	}
-	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	response, err := client.Do(r)
 	if err != nil {
 		t.Fatal(err)
@@ -36,8 +36,9 @@ func ask(t *testing.T, url, host, origin string) (*http.Response, string) {
 	return response, string(body)
 }
 
-// TestForeignPages has pages from elsewhere ask a server on loopback, as a browser of its operator would.
-func TestForeignPages(t *testing.T) {
+// TestCrossOriginRequests imitates foreign web pages that query a loopback server through the operator's
+// browser.
+func TestCrossOriginRequests(t *testing.T) {
 	closed := startServer(t, "-m", "-1", "--profile", "-1")
 	open := startServer(t, "-m", "-1", "--http_origins", "https://ops.example, http://grafana.example:3000")
 	anybody := startServer(t, "-m", "-1", "--http_origins", "*")
@@ -45,7 +46,7 @@ func TestForeignPages(t *testing.T) {
 		server       *server
 		host, origin string
 		status       int
-		readable     bool // for that origin
+		readable     bool // the origin may read the response
 	}{
 		{closed, "", "", 200, false},
 		{closed, "localhost:8222", "", 200, false},
@@ -58,12 +59,12 @@ func TestForeignPages(t *testing.T) {
 		{open, "", "https://ops.example", 200, true},
 		{open, "", "http://grafana.example:3000", 200, true},
 		{open, "", "http://grafana.example", 200, false},
-		{open, "ops.example", "", 200, false}, // a proxy has passed it on
+		{open, "ops.example", "", 200, false}, // forwarded by a proxy
 		{open, "evil.example", "", 403, false},
 		{anybody, "any.example", "https://other.example", 200, true},
 		{anybody, "", "", 200, false},
 	} {
-		response, body := ask(t, tt.server.urls.Monitoring[0]+"/connz?subs=detail&callback=show", tt.host, tt.origin)
+		response, body := getWithOrigin(t, tt.server.urls.Monitoring[0]+"/connz?subs=detail&callback=show", tt.host, tt.origin)
 		if response.StatusCode != tt.status {
 			t.Errorf("%q from %q: status %d, want %d: %s", tt.host, tt.origin, response.StatusCode, tt.status, body)
 		}
@@ -78,24 +79,24 @@ func TestForeignPages(t *testing.T) {
 			t.Errorf("%q from %q: the answer is a script", tt.host, tt.origin)
 		}
 	}
-	if response, _ := ask(t, closed.urls.Profile[0]+"/debug/pprof/cmdline", "evil.example", ""); response.StatusCode != http.StatusForbidden {
+	if response, _ := getWithOrigin(t, closed.urls.Profile[0]+"/debug/pprof/cmdline", "evil.example", ""); response.StatusCode != http.StatusForbidden {
 		t.Errorf("profiles: status %d", response.StatusCode)
 	}
-	if response, _ := ask(t, closed.urls.Profile[0]+"/debug/pprof/cmdline", "localhost:6060", ""); response.StatusCode != http.StatusOK {
+	if response, _ := getWithOrigin(t, closed.urls.Profile[0]+"/debug/pprof/cmdline", "localhost:6060", ""); response.StatusCode != http.StatusOK {
 		t.Errorf("profiles on localhost: status %d", response.StatusCode)
 	}
 
-	// The own page, and what it lives on.
+	// The dashboard and its event stream still work.
 	url := closed.urls.Monitoring[0]
-	if response, body := ask(t, url+"/", "localhost:8222", ""); response.StatusCode != http.StatusOK || !strings.Contains(body, "app.js") {
+	if response, body := getWithOrigin(t, url+"/", "localhost:8222", ""); response.StatusCode != http.StatusOK || !strings.Contains(body, "app.js") {
 		t.Errorf("the dashboard: status %d", response.StatusCode)
 	}
-	nc, err := net.DialTimeout("tcp", strings.TrimPrefix(url, "http://"), patience)
+	nc, err := net.DialTimeout("tcp", strings.TrimPrefix(url, "http://"), testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(patience))
+	nc.SetDeadline(time.Now().Add(testTimeout))
 	_, _ = io.WriteString(nc, "GET /dashboard/events HTTP/1.1\r\nHost: localhost:8222\r\nOrigin: http://localhost:8222\r\n\r\n")
 	for got, buf := "", make([]byte, 4096); !strings.Contains(got, "event: overview"); {
 		n, err := nc.Read(buf)
@@ -106,11 +107,11 @@ func TestForeignPages(t *testing.T) {
 	}
 }
 
-// TestHostNames checks that only loopback cares for names: elsewhere tools ask by whatever name they know.
+// TestHostNames checks that the Host header is verified only on loopback. Remote tools may use any name.
 func TestHostNames(t *testing.T) {
-	m := &monitored{}
-	m.become(newSettings())
-	handler := m.againstPages(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	m := &serverState{}
+	m.setSettings(newSettings())
+	handler := m.restrictOrigins(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	for address, want := range map[string]int{
 		"127.0.0.1": 403, "::1": 403, "127.0.1.1": 403, "10.0.0.1": 200, "2001:db8::1": 200,
 	} {

@@ -16,31 +16,31 @@ import (
 	"shoal/node"
 )
 
-// httpServer is a listener for people and tools, beside that for clients.
+// httpServer is an HTTP listener for monitoring or profiling.
 type httpServer struct {
 	scheme    string
 	host      string
 	addr      net.Addr
-	tlsConfig func() *tls.Config // nil if it is not encrypted
+	tlsConfig func() *tls.Config // nil without TLS
 	listener  net.Listener       // nil while it is paused
-	// answerTime bounds how long the other side may take to read an answer; 0 does not.
-	answerTime time.Duration
-	server     *http.Server
-	logger     *slog.Logger
-	done       chan struct{} // closed when the serving goroutine has ended
+	// writeTimeout limits the time to send a response; 0 means no limit.
+	writeTimeout time.Duration
+	server       *http.Server
+	logger       *slog.Logger
+	done         chan struct{} // closed when the serving goroutine has ended
 }
 
 const (
-	// requestTime is how long a request may take to come.
-	requestTime = 5 * time.Second
-	// monitoringTime is how long a tool may take to read what it has asked for. Long answers extend it.
-	monitoringTime = 15 * time.Second
-	// longestHeader bounds a request, which has no body, in bytes. [http.Server] adds 4 KiB to it.
-	longestHeader = 12 << 10
+	// httpReadTimeout limits the time to receive a request.
+	httpReadTimeout = 5 * time.Second
+	// monitorWriteTimeout limits the time to send a monitoring response. Long responses extend it.
+	monitorWriteTimeout = 15 * time.Second
+	// maxHeaderBytes limits the size of a request, which has no body. [http.Server] adds 4 KiB.
+	maxHeaderBytes = 12 << 10
 )
 
-// listenHTTP opens the listener; connections wait until serve. With a function that returns the settings of
-// TLS for each, they are encrypted.
+// listenHTTP opens a listener. Connections wait until serve is called. A non-nil tlsConfig enables TLS and is
+// called for each connection.
 func listenHTTP(flag, host string, port int, tlsConfig func() *tls.Config) (*httpServer, error) {
 	wanted := port
 	if port == node.RandomPort {
@@ -71,13 +71,13 @@ func (h *httpServer) listen(port int) error {
 
 func (h *httpServer) port() int { return portOf(h.addr) }
 
-// address is where the listener was asked to be, with the port that it got.
+// address returns the configured host with the actual port.
 func (h *httpServer) address() string { return net.JoinHostPort(h.host, strconv.Itoa(h.port())) }
 
-// page returns the URL of the first page for a browser on this machine.
-func (h *httpServer) page(basePath string) string {
+// dashboardURL returns the URL of the dashboard for a browser on this machine.
+func (h *httpServer) dashboardURL(basePath string) string {
 	host := h.host
-	if ip, err := netip.ParseAddr(host); isAny(host) || err == nil && ip.Is4() && ip.IsLoopback() {
+	if ip, err := netip.ParseAddr(host); isWildcardHost(host) || err == nil && ip.Is4() && ip.IsLoopback() {
 		host = "localhost"
 	}
 	u := url.URL{Scheme: h.scheme, Host: net.JoinHostPort(host, strconv.Itoa(h.port())), Path: "/"}
@@ -86,16 +86,16 @@ func (h *httpServer) page(basePath string) string {
 
 func (h *httpServer) urls() []string { return listenerURLs(h.scheme, h.host, h.port()) }
 
-// serve answers requests with handler until close, over so many connections at a time.
-func (h *httpServer) serve(handler http.Handler, most int, logger *slog.Logger) {
+// serve serves handler on at most maxConns connections until close is called.
+func (h *httpServer) serve(handler http.Handler, maxConns int, logger *slog.Logger) {
 	h.server = &http.Server{
 		Handler:           handler,
-		ReadHeaderTimeout: requestTime,
-		ReadTimeout:       requestTime,
-		WriteTimeout:      h.answerTime,
+		ReadHeaderTimeout: httpReadTimeout,
+		ReadTimeout:       httpReadTimeout,
+		WriteTimeout:      h.writeTimeout,
 		IdleTimeout:       2 * time.Minute,
-		MaxHeaderBytes:    longestHeader,
-		ConnState:         newCrowd(most).track,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ConnState:         newConnLimiter(maxConns).track,
 		ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 	}
 	h.logger = logger
@@ -112,10 +112,10 @@ func (h *httpServer) accept() {
 	}(h.listener)
 }
 
-// pause gives up the port, but no connection, until resume or close.
+// pause releases the port but keeps existing connections open.
 func (h *httpServer) pause() {
 	if h.listener == nil {
-		return // it could not resume
+		return // an earlier resume failed
 	}
 	h.listener.Close()
 	h.listener = nil
@@ -144,20 +144,20 @@ func (h *httpServer) close() {
 	<-h.done
 }
 
-// lastAnswers is how long answers that are under way may take when the server stops.
-const lastAnswers = 500 * time.Millisecond
+// httpShutdownTimeout limits the wait for responses in progress when a listener closes.
+const httpShutdownTimeout = 500 * time.Millisecond
 
-// shutDown ends a server: whoever has just asked it to stop should still get the answer.
+// shutDown stops s after a short wait for responses in progress.
 func shutDown(s *http.Server) {
-	ctx, cancel := context.WithTimeout(context.Background(), lastAnswers)
+	ctx, cancel := context.WithTimeout(context.Background(), httpShutdownTimeout)
 	defer cancel()
 	if s.Shutdown(ctx) != nil {
 		s.Close()
 	}
 }
 
-// profiles serves the profiles of the Go runtime, as `go tool pprof` asks for them.
-func profiles() http.Handler {
+// profileHandler serves the Go runtime's profiles for `go tool pprof`.
+func profileHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)

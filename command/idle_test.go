@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// TestIdleConnections lets a server open 64 files, and has somebody open more connections than that to one of its ports, who
-// says nothing there, or nothing more. Clients are served all the same, and the server says that it is well.
+// TestIdleConnections floods each port with more idle connections than the server's limit of 64 files. The
+// server must still accept clients and report that it is healthy.
 func TestIdleConnections(t *testing.T) {
-	conf := configure(t, `
+	conf := writeConfig(t, `
 		http: "127.0.0.1:-1"
 		websocket { listen: "127.0.0.1:-1", no_tls: true }
 		cluster { listen: "127.0.0.1:-1", authorization { user: a, password: b } }`)
@@ -28,7 +28,7 @@ func TestIdleConnections(t *testing.T) {
 			s := startServerBy(t, exec.Command("sh", "-c", `ulimit -n 64 && exec "$0" "$@"`, binary), "-c", conf)
 			_, addr, _ := strings.Cut(tt.url(s), "://")
 			for range 100 {
-				nc, err := net.DialTimeout("tcp", addr, patience)
+				nc, err := net.DialTimeout("tcp", addr, testTimeout)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -36,7 +36,7 @@ func TestIdleConnections(t *testing.T) {
 				fmt.Fprint(nc, tt.send)
 			}
 			for range 5 {
-				if info := greeting(t, s.url()); !strings.HasSuffix(info, "\r\n") { // that of a refused client has no \r
+				if info := greeting(t, s.url()); !strings.HasSuffix(info, "\r\n") { // the INFO line for a refused client has no \r
 					t.Error("a client is refused")
 				}
 			}

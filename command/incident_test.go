@@ -8,50 +8,51 @@ import (
 	"testing"
 )
 
-// logs waits until the log of a server has a text.
-func (s *server) logs(text string) {
+// waitForLog waits until the server's log contains text.
+func (s *server) waitForLog(text string) {
 	s.t.Helper()
 	eventually(s.t, "the log has "+text, func() bool { return strings.Contains(s.err.String(), text) })
 }
 
-// TestIncidentInTheLog has one server hang and go on, another crash and a third one stop. The log of the fourth says so,
-// by name.
+// TestIncidentInTheLog freezes and resumes one server, kills another and stops a third. The fourth must log
+// each event with the server's name.
 func TestIncidentInTheLog(t *testing.T) {
 	servers := startMembers(t, 4)
 	a, b, c, d := servers[0], servers[1], servers[2], servers[3]
 	for _, s := range servers[1:] {
-		a.logs("Connected to server ")
-		a.logs("(" + strings.TrimPrefix(s.urls.Cluster[0], "nats://") + ")")
+		a.waitForLog("Connected to server ")
+		a.waitForLog("(" + strings.TrimPrefix(s.urls.Cluster[0], "nats://") + ")")
 	}
 	b.signal(syscall.SIGSTOP)
-	a.logs("[ERR] Server b has failed (" + strings.TrimPrefix(b.urls.Cluster[0], "nats://") + "), no answer for ")
+	a.waitForLog("[ERR] Server b has failed (" + strings.TrimPrefix(b.urls.Cluster[0], "nats://") + "), no answer for ")
 	b.signal(syscall.SIGCONT)
-	a.logs("[INF] Server b is back after ")
+	a.waitForLog("[INF] Server b is back after ")
 	c.signal(syscall.SIGKILL)
-	a.logs("[ERR] Server c has failed (")
+	a.waitForLog("[ERR] Server c has failed (")
 	d.signal(syscall.SIGTERM)
-	a.logs("[INF] Server d has left")
+	a.waitForLog("[INF] Server d has left")
 	if log := a.err.String(); strings.Contains(log, "refused") || strings.Contains(log, "Authentication") {
 		t.Errorf("the log speaks of what follows from it:\n%s", log)
 	}
 }
 
-// TestPlannedStopIsNoError stops a server that another one was told to have a route to, and goes on dialling.
+// TestPlannedStopIsNoError checks that redialing a configured peer after its clean stop logs no error.
 func TestPlannedStopIsNoError(t *testing.T) {
 	servers := startCluster(t, 2, "--no_gossip", "-D")
-	servers[1].logs("Connected to server s1")
+	servers[1].waitForLog("Connected to server s1")
 	servers[0].signal(syscall.SIGTERM)
-	servers[1].logs("[INF] Server s1 has left")
-	servers[1].logs("[DBG] Error trying to connect to route: ")
+	servers[1].waitForLog("[INF] Server s1 has left")
+	servers[1].waitForLog("[DBG] Error trying to connect to route: ")
 	if log := servers[1].err.String(); strings.Contains(log, "[ERR]") {
 		t.Errorf("the log has errors:\n%s", log)
 	}
 }
 
-// TestMostServersFail kills all servers but one. That one tells of each that it has failed, and invents no broken paths.
+// TestMostServersFail kills all servers except one. The survivor must log each failure and report no broken
+// routes between dead servers.
 func TestMostServersFail(t *testing.T) {
 	servers := startMembers(t, 5)
-	servers[0].logs("Connected to ")
+	servers[0].waitForLog("Connected to ")
 	for _, s := range servers[1:] {
 		s.signal(syscall.SIGKILL)
 	}
@@ -72,8 +73,8 @@ func TestMostServersFail(t *testing.T) {
 	}
 }
 
-// TestFrozenPeerWithoutGossip has a server hang that others know by routes alone. Whoever looks is told within seconds, long
-// before the route is closed.
+// TestFrozenPeerWithoutGossip freezes a peer in a cluster without gossip. Monitoring must show it within
+// seconds, long before the route closes.
 func TestFrozenPeerWithoutGossip(t *testing.T) {
 	servers := startCluster(t, 3, "--no_gossip")
 	members := func() (status int, stdout, stderr string) {
@@ -99,11 +100,11 @@ func TestFrozenPeerWithoutGossip(t *testing.T) {
 	eventually(t, "all is well again", func() bool { status, _, _ := members(); return status == 0 && healthy() })
 }
 
-// TestGoneServerKeepsItsName has a server die that another one knows by routes alone.
+// TestGoneServerKeepsItsName checks that a dead peer is still listed by name in a cluster without gossip.
 func TestGoneServerKeepsItsName(t *testing.T) {
 	gone := startServer(t, "--cluster", "nats://127.0.0.1:-1", "--cluster_name", "C", "-n", "one", "--no_gossip")
 	s := startServer(t, "--cluster", "nats://127.0.0.1:-1", "--cluster_name", "C", "-n", "two", "--no_gossip", "--routes", gone.urls.Cluster[0])
-	s.logs("Connected to server one")
+	s.waitForLog("Connected to server one")
 	gone.signal(syscall.SIGKILL)
 	addr := strings.TrimPrefix(gone.urls.Cluster[0], "nats://")
 	eventually(t, "one is missing", func() bool {
@@ -113,12 +114,12 @@ func TestGoneServerKeepsItsName(t *testing.T) {
 	})
 }
 
-// TestOrdersToAFrozenServer has somebody ask a server that hangs, rather than wait for it.
-func TestOrdersToAFrozenServer(t *testing.T) {
+// TestCommandToFrozenServer checks that a command fails early when the server is frozen.
+func TestCommandToFrozenServer(t *testing.T) {
 	s := startServer(t)
 	s.signal(syscall.SIGSTOP)
 	defer s.signal(syscall.SIGCONT)
-	if got := s.refused("members"); !strings.Contains(got, "this server does not answer; ask another one with --node") {
+	if got := s.adminError("members"); !strings.Contains(got, "this server does not answer; ask another one with --node") {
 		t.Errorf("got %q", got)
 	}
 }

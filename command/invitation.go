@@ -12,41 +12,41 @@ import (
 	"shoal/node/config"
 )
 
-// invitation is what a server needs to join a cluster. As a text, its token, it is one word: a prefix with the
-// version, and in base64 the fields as JSON, with a checksum behind them.
+// invitation holds everything that a server needs to join a cluster. Its text form, the token, is one word: a
+// version prefix, then the JSON fields and a checksum in base64.
 type invitation struct {
-	Addrs    []string `json:"addrs"` // of cluster ports, host:port
+	Addrs    []string `json:"addrs"` // cluster addresses as host:port
 	User     string   `json:"user"`
 	Password string   `json:"password"`
-	Keys     [][]byte `json:"keys,omitempty"` // of gossip, if the cluster has keys besides the password
+	Keys     [][]byte `json:"keys,omitempty"` // gossip keys, unless they are derived from the password
 	Cluster  string   `json:"cluster,omitempty"`
-	NoGossip bool     `json:"no_gossip,omitempty"` // its servers find each other by routes alone
+	NoGossip bool     `json:"no_gossip,omitempty"` // the cluster uses only routes for discovery
 }
 
 const (
 	tokenPrefix = "shoal1-"
-	// longestToken is far more than a cluster with several keys needs.
-	longestToken = 16 << 10
+	// maxTokenSize is far more than a cluster with several keys needs.
+	maxTokenSize = 16 << 10
 	checksumSize = 4
 )
 
-// token returns the invitation as a text.
+// token returns the text form of the invitation.
 func (i *invitation) token() string {
-	fields, _ := json.Marshal(i) // strings and bytes always can
-	return sealToken(fields)
+	fields, _ := json.Marshal(i) // cannot fail for these field types
+	return encodeToken(fields)
 }
 
-func sealToken(fields []byte) string {
+func encodeToken(fields []byte) string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(append(fields, checksum(fields)...))
 }
 
-// checksum tells of slips and missing ends, not of anybody's intention.
+// checksum detects typing errors and truncation. It does not protect against tampering.
 func checksum(fields []byte) []byte {
 	sum := sha256.Sum256(fields)
 	return sum[:checksumSize]
 }
 
-// parseInvitation reads a token. Its errors do not show it.
+// parseInvitation parses a token. Its errors never contain the token.
 func parseInvitation(token string) (*invitation, error) {
 	encoded, ok := strings.CutPrefix(token, tokenPrefix)
 	switch {
@@ -56,7 +56,7 @@ func parseInvitation(token string) (*invitation, error) {
 		return nil, errors.New("it is not an invitation, which begins with " + tokenPrefix + "; shoal invite makes one")
 	}
 	damaged := errors.New("a part of the invitation is missing or mistyped, copy it again")
-	if len(encoded) > longestToken {
+	if len(encoded) > maxTokenSize {
 		return nil, damaged
 	}
 	data, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
@@ -74,7 +74,7 @@ func parseInvitation(token string) (*invitation, error) {
 	return i, nil
 }
 
-// valid reports whether a server can do something with the invitation.
+// valid reports whether the invitation is complete and well-formed.
 func (i *invitation) valid() bool {
 	for _, addr := range i.Addrs {
 		if _, _, err := net.SplitHostPort(addr); err != nil || config.CheckJoin(addr) != nil {
@@ -89,7 +89,8 @@ func (i *invitation) valid() bool {
 	return len(i.Addrs) > 0 && i.User != "" && i.Password != ""
 }
 
-// findToken returns the token in what `shoal invite` has printed, which is a command, or the text itself.
+// findToken extracts the token from the output of `shoal invite`. Without a token, it returns the trimmed
+// text.
 func findToken(text string) string {
 	text = strings.TrimSpace(text)
 	for word := range strings.FieldsSeq(text) {

@@ -8,15 +8,15 @@ import (
 	"shoal/node/config"
 )
 
-var invited = invitation{
+var testInvitation = invitation{
 	Addrs: []string{"10.1.2.3:6222", "[fd00::1]:6333", "node.example:1"}, User: "cluster", Password: `p"<ä`,
 	Keys: [][]byte{make([]byte, 16), make([]byte, 32)}, Cluster: "east", NoGossip: true,
 }
 
 func TestParseInvitation(t *testing.T) {
-	token := invited.token()
+	token := testInvitation.token()
 	got, err := parseInvitation(token)
-	if err != nil || !reflect.DeepEqual(*got, invited) {
+	if err != nil || !reflect.DeepEqual(*got, testInvitation) {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	const damaged, senseless, foreign = "missing or mistyped", "makes no sense", "not an invitation"
@@ -28,12 +28,12 @@ func TestParseInvitation(t *testing.T) {
 		{token + "A", damaged},
 		{strings.ToLower(token), damaged},
 		{strings.Replace(token, "shoal1-", "shoal12-", 1), "newer version"},
-		{tokenPrefix + strings.Repeat("A", longestToken+1), damaged},
-		{sealToken([]byte("s3cret")), senseless},
-		{sealToken([]byte(`{}`)), senseless},
-		{sealToken([]byte(`{"addrs":["a:1"],"user":"u"}`)), senseless},
-		{sealToken([]byte(`{"addrs":["http://a:1"],"user":"u","password":"s3cret"}`)), senseless},
-		{sealToken([]byte(`{"addrs":["a:1"],"user":"u","password":"s3cret","keys":["AAAA"]}`)), senseless},
+		{tokenPrefix + strings.Repeat("A", maxTokenSize+1), damaged},
+		{encodeToken([]byte("s3cret")), senseless},
+		{encodeToken([]byte(`{}`)), senseless},
+		{encodeToken([]byte(`{"addrs":["a:1"],"user":"u"}`)), senseless},
+		{encodeToken([]byte(`{"addrs":["http://a:1"],"user":"u","password":"s3cret"}`)), senseless},
+		{encodeToken([]byte(`{"addrs":["a:1"],"user":"u","password":"s3cret","keys":["AAAA"]}`)), senseless},
 	} {
 		if i, err := parseInvitation(tt.token); err == nil || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%.40s: %+v, %v", tt.token, i, err)
@@ -59,12 +59,12 @@ func TestFindToken(t *testing.T) {
 	}
 }
 
-// FuzzParseInvitation reads tokens, and what could be in a token whose checksum is right.
+// FuzzParseInvitation parses arbitrary tokens, and arbitrary content with a valid checksum.
 func FuzzParseInvitation(f *testing.F) {
-	f.Add(invited.token())
+	f.Add(testInvitation.token())
 	f.Add(`{"addrs":["a:1"],"user":"u","password":"p"}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, token := range []string{findToken(text), sealToken([]byte(text))} {
+		for _, token := range []string{findToken(text), encodeToken([]byte(text))} {
 			i, err := parseInvitation(token)
 			if err != nil {
 				if len(token) > 20 && strings.Contains(err.Error(), token[len(tokenPrefix):]) {

@@ -17,14 +17,14 @@ import (
 	"shoal/node/monitor"
 )
 
-// maxInvitedAddrs is how many servers an invitation names: one that runs is enough.
+// maxInvitedAddrs limits the addresses in an invitation. One running server is enough to join.
 const maxInvitedAddrs = 4
 
-// inviteAnswer is what /invite answers.
-type inviteAnswer struct {
+// inviteResponse is the response to /invite.
+type inviteResponse struct {
 	Token string `json:"token"`
-	Local bool   `json:"local"` // no other machine reaches the addresses in it
-	TLS   bool   `json:"tls"`   // the next server needs a certificate besides
+	Local bool   `json:"local"` // all addresses in the token are loopback addresses
+	TLS   bool   `json:"tls"`   // the new server also needs a certificate
 }
 
 // invite returns an invitation to the cluster.
@@ -45,10 +45,10 @@ func (a *admin) invite(context.Context, *http.Request) (any, error) {
 	}
 	addrs := a.clusterAddrs()
 	i := invitation{Addrs: addrs, User: c.User, Password: c.Password, Keys: a.gossipKeys(), Cluster: c.Name, NoGossip: c.NoGossip}
-	return inviteAnswer{i.token(), !slices.ContainsFunc(addrs, isRemote), s.ClusterTLS != nil}, nil
+	return inviteResponse{i.token(), !slices.ContainsFunc(addrs, isRemote), s.ClusterTLS != nil}, nil
 }
 
-// clusterAddrs returns the addresses at which other servers reach this one and a few others.
+// clusterAddrs returns the route addresses of this server and a few other members.
 func (a *admin) clusterAddrs() []string {
 	members := a.Clusterz().Members
 	if a.node.Membership() == nil {
@@ -64,7 +64,7 @@ func (a *admin) clusterAddrs() []string {
 			addrs = append(addrs, addr)
 		}
 	}
-	// This server comes first, at the address that it tells others.
+	// List this server first, with its advertised address.
 	if i := slices.IndexFunc(members, func(m monitor.Member) bool { return m.Self }); i > 0 {
 		members[0], members[i] = members[i], members[0]
 	}
@@ -83,7 +83,7 @@ func (a *admin) clusterAddrs() []string {
 	return addrs
 }
 
-// withPort returns an address, with this port if it has none.
+// withPort adds port to addr if addr has none.
 func withPort(addr, port string) string {
 	if _, _, err := net.SplitHostPort(addr); err == nil {
 		return addr
@@ -109,10 +109,10 @@ func inviteCommand(std streams) *cli.Command {
 			"Whoever has it can join, so keep it as secret as the password. It works until the password is changed.",
 		Flags: a.flags(&cli.BoolFlag{Name: "token", Usage: "print the token alone, for " + inviteVariable + " or a file", Destination: &tokenOnly}),
 		Action: func(c *cli.Context) error {
-			if err := exactly(c, 0); err != nil {
+			if err := exactArgs(c, 0); err != nil {
 				return err
 			}
-			var got inviteAnswer
+			var got inviteResponse
 			if err := a.call(c.Context, http.MethodPost, "/invite", nil, &got); err != nil {
 				return err
 			}
@@ -121,8 +121,8 @@ func inviteCommand(std streams) *cli.Command {
 	}
 }
 
-// showInvitation writes the command to standard output, and what there is to say of it to standard error.
-func (a *adminClient) showInvitation(got *inviteAnswer, tokenOnly bool) error {
+// showInvitation prints the command to standard output and any advice to standard error.
+func (a *adminClient) showInvitation(got *inviteResponse, tokenOnly bool) error {
 	text := got.Token
 	if !tokenOnly {
 		text = inviteVariable + "=" + got.Token + " shoal"

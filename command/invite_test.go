@@ -14,14 +14,14 @@ import (
 	"shoal/node/config"
 )
 
-// startFirst runs the first server of a cluster, which makes the password of it.
+// startFirst starts the first server of a cluster, which generates the password.
 func startFirst(t *testing.T, args ...string) (s *server, passwordFile string) {
 	t.Helper()
 	passwordFile = filepath.Join(t.TempDir(), "made", "pass")
 	return startMember(t, "first", nil, append(args, "--cluster_pass_file", passwordFile)...), passwordFile
 }
 
-// invite returns what `shoal invite` prints of a server.
+// invite returns the output of `shoal invite` for s.
 func (s *server) invite(args ...string) (text, notes string) {
 	s.t.Helper()
 	status, text, notes := runCommand("", append([]string{"invite", "--node", s.port()}, args...)...)
@@ -31,7 +31,8 @@ func (s *server) invite(args ...string) (text, notes string) {
 	return text, notes
 }
 
-// TestInvite starts a server in each way that an invitation can be given, and sends a message to all.
+// TestInvite passes an invitation by argument, file and variable, and sends a message across the resulting
+// cluster.
 func TestInvite(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	first, passwordFile := startFirst(t, "--cluster_name", "east")
@@ -91,10 +92,10 @@ func TestInvite(t *testing.T) {
 	})
 
 	for _, s := range servers[1:] {
-		if got := s.order("reload"); !strings.Contains(got, "0 options changed") {
+		if got := s.admin("reload"); !strings.Contains(got, "0 options changed") {
 			t.Errorf("reload: %s", got)
 		}
-		// Any server invites others.
+		// Every member can create invitations.
 		if text, _ := s.invite(); !config.IsInvitation(findToken(text)) {
 			t.Errorf("it answers %q", text)
 		}
@@ -114,7 +115,7 @@ func TestInvite(t *testing.T) {
 	eventually(t, "the invitation is good for a restart", func() bool { return len(back.routes()) == len(servers)-1 })
 }
 
-// TestInviteWithKeys invites to a cluster that has a key of gossip, through standard input.
+// TestInviteWithKeys passes an invitation with a gossip key through standard input.
 func TestInviteWithKeys(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	_, key, _ := runCommand("", "keys", "generate")
@@ -141,7 +142,7 @@ func TestInviteWithKeys(t *testing.T) {
 	}
 }
 
-// TestCannotInvite asks servers that know no secret to tell.
+// TestCannotInvite checks the errors of servers that have no cluster password to share.
 func TestCannotInvite(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	hash := "$2a$04$" + strings.Repeat("a", 53)
@@ -160,7 +161,7 @@ func TestCannotInvite(t *testing.T) {
 	}
 }
 
-// TestInviteWithoutGossip invites to a cluster whose servers find each other by routes.
+// TestInviteWithoutGossip joins a cluster that uses only routes.
 func TestInviteWithoutGossip(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	first, _ := startFirst(t, "--no_gossip")
@@ -182,7 +183,7 @@ func TestInviteAdvertised(t *testing.T) {
 func TestShowInvitation(t *testing.T) {
 	var out, notes buffer
 	a := newAdminClient(streams{out: &out, err: &notes})
-	if err := a.showInvitation(&inviteAnswer{Token: "shoal1-x", TLS: true}, false); err != nil {
+	if err := a.showInvitation(&inviteResponse{Token: "shoal1-x", TLS: true}, false); err != nil {
 		t.Fatal(err)
 	}
 	if out.String() != "SHOAL_INVITE=shoal1-x shoal\n" || !strings.Contains(notes.String(), "ca_file") {
@@ -190,7 +191,7 @@ func TestShowInvitation(t *testing.T) {
 	}
 }
 
-// TestOutdatedInvitation invites to a cluster whose password has changed since.
+// TestOutdatedInvitation uses an invitation with an old password.
 func TestOutdatedInvitation(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	first, _ := startFirst(t)

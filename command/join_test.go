@@ -60,7 +60,7 @@ func TestJoin(t *testing.T) {
 	})
 }
 
-// TestStateDir checks that a cluster whose servers have all been killed finds together without a seed.
+// TestStateDir checks that a cluster forms again without a seed after all its servers were killed.
 func TestStateDir(t *testing.T) {
 	dirs := []string{filepath.Join(t.TempDir(), "a", "state"), filepath.Join(t.TempDir(), "b")}
 	a := startMember(t, "a", nil, "--state_dir", dirs[0])
@@ -127,7 +127,7 @@ func TestGossipKeys(t *testing.T) {
 	}
 }
 
-// TestDuplicateName has a server start under the name of another one.
+// TestDuplicateName starts a server with a name that is already in use.
 func TestDuplicateName(t *testing.T) {
 	first := startMember(t, "same", nil)
 	p := startProcess(t, "-a", "127.0.0.1", "-p", "-1", "--cluster", "nats://127.0.0.1:-1", "-n", "same",

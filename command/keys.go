@@ -19,7 +19,7 @@ import (
 	"shoal/membership"
 )
 
-// keysCommand is `shoal keys`: what there is to do with the keys of gossip.
+// keysCommand is `shoal keys`, which manages gossip keys.
 func keysCommand(std streams) *cli.Command {
 	k := &keys{adminClient: newAdminClient(std)}
 	return &cli.Command{
@@ -39,27 +39,27 @@ func keysCommand(std streams) *cli.Command {
 				return fmt.Errorf("an action is missing: %s %s", c.Command.HelpName, c.Command.ArgsUsage)
 			case !ok:
 				return fmt.Errorf("%q is not an action, use generate, list, install, use, remove or rotate", c.Args().First())
-			case c.NArg()-1 < action.arguments:
-				return fmt.Errorf("%s: needs %s", c.Args().First(), action.argument)
-			case c.NArg()-1 > action.arguments:
-				return fmt.Errorf("%q is one argument too many", c.Args().Get(action.arguments+1))
+			case c.NArg()-1 < action.numArgs:
+				return fmt.Errorf("%s: needs %s", c.Args().First(), action.argHelp)
+			case c.NArg()-1 > action.numArgs:
+				return fmt.Errorf("%q is one argument too many", c.Args().Get(action.numArgs+1))
 			}
 			return action.do(c.Context, c.Args().Get(1))
 		},
 	}
 }
 
-// keys carries out the actions of `shoal keys`.
+// keys implements the actions of `shoal keys`.
 type keys struct {
 	*adminClient
 	yes bool
 }
 
-// keyAction is one of them. argument is what its argument is, if it has one.
+// keyAction is an action of `shoal keys`. argHelp describes its argument, if it has one.
 type keyAction struct {
-	arguments int
-	argument  string
-	do        func(ctx context.Context, arg string) error
+	numArgs int
+	argHelp string
+	do      func(ctx context.Context, arg string) error
 }
 
 func (k *keys) actions() map[string]keyAction {
@@ -68,8 +68,8 @@ func (k *keys) actions() map[string]keyAction {
 		"list":     {do: func(ctx context.Context, _ string) error { return k.list(ctx) }},
 		"rotate":   {do: func(ctx context.Context, _ string) error { return k.rotate(ctx) }},
 		"install":  {1, "the file with the key, or - for standard input", k.install},
-		"use":      {1, "the fingerprint of the key, see shoal keys list", k.changer("use", "All servers encrypt with %s\n")},
-		"remove":   {1, "the fingerprint of the key, see shoal keys list", k.changer("remove", "All servers have forgotten %s\n")},
+		"use":      {1, "the fingerprint of the key, see shoal keys list", k.fingerprintAction("use", "All servers encrypt with %s\n")},
+		"remove":   {1, "the fingerprint of the key, see shoal keys list", k.fingerprintAction("remove", "All servers have forgotten %s\n")},
 	}
 }
 
@@ -88,19 +88,19 @@ func (k *keys) list(ctx context.Context) error {
 	if err := k.call(ctx, http.MethodGet, "/keys", nil, &got); err != nil {
 		return err
 	}
-	most := len(got.Silent)
+	total := len(got.Silent)
 	if len(got.Keys) > 0 {
 		var all []string
 		for _, key := range got.Keys {
 			all = append(all, key.Holders...)
 		}
 		slices.Sort(all)
-		most += len(slices.Compact(all))
+		total += len(slices.Compact(all))
 	}
 	t := tabwriter.NewWriter(k.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "FINGERPRINT\tSERVERS\tIN USE AT\tMISSING AT")
 	for _, key := range got.Keys {
-		fmt.Fprintf(t, "%s\t%d of %d\t%d\t%s\n", key.Fingerprint, len(key.Holders), most, len(key.Primary),
+		fmt.Fprintf(t, "%s\t%d of %d\t%d\t%s\n", key.Fingerprint, len(key.Holders), total, len(key.Primary),
 			orDash(strings.Join(missingFrom(got, key.Holders), ", ")))
 	}
 	if err := t.Flush(); err != nil {
@@ -133,12 +133,12 @@ func (k *keys) install(ctx context.Context, file string) error {
 	var text []byte
 	var err error
 	if file == "-" {
-		text, err = io.ReadAll(io.LimitReader(k.in, longestOrder))
+		text, err = io.ReadAll(io.LimitReader(k.in, maxRequestSize))
 	} else {
 		text, err = os.ReadFile(file)
 	}
 	if err != nil {
-		return fmt.Errorf("install: cannot read %s: %w", file, reason(err))
+		return fmt.Errorf("install: cannot read %s: %w", file, cause(err))
 	}
 	list, err := parseKeys(string(text))
 	if err != nil {
@@ -148,15 +148,15 @@ func (k *keys) install(ctx context.Context, file string) error {
 		return fmt.Errorf("install: %s has %d keys, install one at a time", file, len(list))
 	}
 	name := membership.Fingerprint(list[0])
-	if err := k.call(ctx, http.MethodPost, "/keys/install", keyOrder{Key: list[0]}, nil); err != nil {
+	if err := k.call(ctx, http.MethodPost, "/keys/install", keyRequest{Key: list[0]}, nil); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(k.out, "All servers know %s; shoal keys use %s has them encrypt with it\n", name, name)
 	return err
 }
 
-// rotate has all servers use a new key and forget all others. If something is in the way, it says how to go
-// on: every step can be repeated.
+// rotate switches all servers to a new key and removes the old keys. Every step can be repeated, so an error
+// explains how to continue.
 func (k *keys) rotate(ctx context.Context) error {
 	var old keyList
 	if err := k.call(ctx, http.MethodGet, "/keys", nil, &old); err != nil {
@@ -167,7 +167,7 @@ func (k *keys) rotate(ctx context.Context) error {
 	}
 	if !k.yes {
 		fmt.Fprint(k.out, "All servers are going to encrypt gossip with a new key, and to forget the one they have. Go on? [y/N] ")
-		line, _ := bufio.NewReader(k.in).ReadString('\n') // at its end the answer is no
+		line, _ := bufio.NewReader(k.in).ReadString('\n') // EOF means no
 		if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
 			return errors.New("rotate: nothing was changed; --yes does not ask")
 		}
@@ -175,16 +175,16 @@ func (k *keys) rotate(ctx context.Context) error {
 	key := make([]byte, keyBytes)
 	rand.Read(key)
 	name := membership.Fingerprint(key)
-	if err := k.call(ctx, http.MethodPost, "/keys/install", keyOrder{Key: key}, nil); err != nil {
+	if err := k.call(ctx, http.MethodPost, "/keys/install", keyRequest{Key: key}, nil); err != nil {
 		return fmt.Errorf("rotate: key %s is new, but is not in use: %w; when that is mended, "+
 			"shoal keys use %s and remove the others", name, err, name)
 	}
-	if err := k.call(ctx, http.MethodPost, "/keys/use", keyOrder{Fingerprint: name}, nil); err != nil {
+	if err := k.call(ctx, http.MethodPost, "/keys/use", keyRequest{Fingerprint: name}, nil); err != nil {
 		return fmt.Errorf("rotate: all servers know the new key %s: %w; when that is mended, "+
 			"shoal keys use %s and remove the others", name, err, name)
 	}
 	for _, other := range old.Keys {
-		if err := k.call(ctx, http.MethodPost, "/keys/remove", keyOrder{Fingerprint: other.Fingerprint}, nil); err != nil {
+		if err := k.call(ctx, http.MethodPost, "/keys/remove", keyRequest{Fingerprint: other.Fingerprint}, nil); err != nil {
 			return fmt.Errorf("rotate: the new key %s is in use: %w; when that is mended, shoal keys remove %s",
 				name, err, other.Fingerprint)
 		}
@@ -193,10 +193,10 @@ func (k *keys) rotate(ctx context.Context) error {
 	return err
 }
 
-// changer returns an action on a key that the servers have already.
-func (k *keys) changer(action, done string) func(context.Context, string) error {
+// fingerprintAction returns an action on an installed key. done is the format of its success message.
+func (k *keys) fingerprintAction(action, done string) func(context.Context, string) error {
 	return func(ctx context.Context, fingerprint string) error {
-		err := k.call(ctx, http.MethodPost, "/keys/"+action, keyOrder{Fingerprint: fingerprint}, nil)
+		err := k.call(ctx, http.MethodPost, "/keys/"+action, keyRequest{Fingerprint: fingerprint}, nil)
 		if err != nil {
 			return err
 		}

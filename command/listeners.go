@@ -10,16 +10,16 @@ import (
 	"shoal/node"
 )
 
-// listener is a port that the settings ask for.
+// listener is a configured listen address.
 type listener struct {
-	option string // that chooses the port
-	what   string // is served there
-	host   string
-	port   int
+	option  string // the option that sets the port
+	purpose string // what the port serves
+	host    string
+	port    int
 }
 
-// checkListeners returns an error if the host for clients has a port, or if two listeners want the same one. The system would
-// say only that it is in use.
+// checkListeners returns an error if the client host includes a port or two listeners share a port. The
+// operating system would report only that the address is in use.
 func (s *settings) checkListeners() error {
 	if host, port, err := net.SplitHostPort(s.Node.Host); err == nil {
 		if _, inFile := s.Where("addr"); inFile {
@@ -39,10 +39,10 @@ func (s *settings) checkListeners() error {
 	all = append(all, listener{"profile", "profiles", "127.0.0.1", s.ProfilePort})
 	for i, l := range all {
 		for _, other := range all[:i] {
-			if !l.meets(&other) {
+			if !l.conflicts(&other) {
 				continue
 			}
-			text := fmt.Sprintf("%s: %d is the port for %s already, take another", l.option, l.port, other.what)
+			text := fmt.Sprintf("%s: %d is the port for %s already, take another", l.option, l.port, other.purpose)
 			if _, inFile := s.Where(l.option); l.option == "cluster" && !inFile {
 				text += clusterExample
 			}
@@ -52,16 +52,16 @@ func (s *settings) checkListeners() error {
 	return nil
 }
 
-// clusterExample shows how another port is chosen for other servers, for --join alone does not show it.
+// clusterExample shows how to choose another cluster port, which a user of --join may never have set.
 const clusterExample = ", as in --cluster nats://:6333"
 
-// meets reports whether two listeners want the same port of the same address.
-func (l *listener) meets(other *listener) bool {
-	return l.port > 0 && l.port == other.port && (l.host == other.host || isAny(l.host) || isAny(other.host))
+// conflicts reports whether two listeners need the same address and port.
+func (l *listener) conflicts(other *listener) bool {
+	return l.port > 0 && l.port == other.port && (l.host == other.host || isWildcardHost(l.host) || isWildcardHost(other.host))
 }
 
-// isAny reports whether a host stands for all addresses of this machine.
-func isAny(host string) bool {
+// isWildcardHost reports whether host stands for all addresses of this machine.
+func isWildcardHost(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return host == "" || err == nil && ip.IsUnspecified()
 }

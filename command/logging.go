@@ -14,31 +14,31 @@ import (
 	"shoal/node"
 )
 
-// logging is where the server's log goes, which a reload may change.
-type logging struct {
+// serverLog is the server's logger. A reload can change its output.
+type serverLog struct {
 	*slog.Logger
 	to     logtext.Switch
 	stderr io.Writer
 	output
 }
 
-// output is a log that is open.
+// output is an open log destination.
 type output struct {
 	handler slog.Handler
 	destination
 	file     *logtext.File // nil if the log goes elsewhere
 	rotation logtext.Rotation
-	syslog   *logtext.Syslog // likewise
+	syslog   *logtext.Syslog // nil if the log goes elsewhere
 }
 
-// destination is where a log goes: to a file, to a syslog or, if it is empty, to standard error.
+// destination selects a log file or a syslog. The zero value selects standard error.
 type destination struct {
 	path   string
 	syslog bool
-	remote string // address of the syslog, empty for that of this machine
+	remote string // syslog address; empty for the local syslog
 }
 
-// destinationOf returns where s has the log go. A file counts more than a syslog, as for nats-server.
+// destinationOf returns the log destination of s. A file takes precedence over a syslog, as in nats-server.
 func destinationOf(s *settings) destination {
 	if s.Log.File != "" {
 		return destination{path: s.Log.File}
@@ -46,31 +46,32 @@ func destinationOf(s *settings) destination {
 	return destination{syslog: s.Log.Syslog || s.Log.RemoteSyslog != "", remote: s.Log.RemoteSyslog}
 }
 
-// checkLog reports what no log can be opened with.
+// checkLog validates the log settings.
 func (s *settings) checkLog() error {
 	switch {
 	case s.Log.Format != "text" && s.Log.Format != "json":
 		return fmt.Errorf("--log_format: %q is not a format, use text or json", s.Log.Format)
 	case s.Log.Format == "json" && destinationOf(s).syslog:
-		return s.place(errors.New("--log_format: a syslog takes no JSON, use text"))
+		return s.withSource(errors.New("--log_format: a syslog takes no JSON, use text"))
 	}
 	return nil
 }
 
-// openLog opens the log that s asks for.
-func openLog(s *settings, stderr io.Writer) (*logging, error) {
-	l := &logging{stderr: stderr}
+// openLog opens the log that s configures.
+func openLog(s *settings, stderr io.Writer) (*serverLog, error) {
+	l := &serverLog{stderr: stderr}
 	o, err := l.open(s)
 	if err != nil {
 		return nil, err
 	}
-	l.change(o)
+	l.swap(o)
 	l.Logger = slog.New(l.to.Handler())
 	return l, nil
 }
 
-// open opens an output as s says, which has the file or syslog of l if it is the same one.
-func (l *logging) open(s *settings) (output, error) {
+// open opens the output that s configures. It reuses the current file or syslog if the destination is
+// unchanged.
+func (l *serverLog) open(s *settings) (output, error) {
 	options := logtext.Options{
 		Debug:  s.Log.Debug,
 		Trace:  s.Log.Trace,
@@ -96,7 +97,7 @@ func (l *logging) open(s *settings) (output, error) {
 	case o.path != "":
 		if o.file == nil {
 			if o.file, err = logtext.OpenFile(o.path); err != nil {
-				return output{}, s.place(fmt.Errorf("--log: cannot write %s: %w", o.path, reason(err)))
+				return output{}, s.withSource(fmt.Errorf("--log: cannot write %s: %w", o.path, cause(err)))
 			}
 		}
 		o.handler = handlerTo(o.file)
@@ -114,7 +115,7 @@ func (l *logging) open(s *settings) (output, error) {
 				if o.remote != "" {
 					name = "--remote_syslog"
 				}
-				return output{}, s.place(fmt.Errorf("%s: cannot be reached: %w", name, reason(err)))
+				return output{}, s.withSource(fmt.Errorf("%s: cannot be reached: %w", name, cause(err)))
 			}
 		}
 		o.handler = logtext.NewSyslogHandler(o.syslog, options)
@@ -122,8 +123,8 @@ func (l *logging) open(s *settings) (output, error) {
 	return o, nil
 }
 
-// change has the log go to another output. It returns the one before, which is still open.
-func (l *logging) change(to output) (before output) {
+// swap switches the log to another output. It returns the previous output, which is still open.
+func (l *serverLog) swap(to output) (before output) {
 	before, l.output = l.output, to
 	if to.file != nil {
 		to.file.Rotate(to.rotation)
@@ -132,8 +133,8 @@ func (l *logging) change(to output) (before output) {
 	return before
 }
 
-// closeBut closes an output unless it has the file or the syslog of kept.
-func (o *output) closeBut(kept output) {
+// closeExcept closes the file or syslog of o, unless kept shares it.
+func (o *output) closeExcept(kept output) {
 	if o.file != nil && o.file != kept.file {
 		o.file.Close()
 	}
@@ -142,11 +143,11 @@ func (o *output) closeBut(kept output) {
 	}
 }
 
-// onStandardError reports whether the log goes there.
-func (o *output) onStandardError() bool { return o.destination == destination{} }
+// isStderr reports whether the log goes to standard error.
+func (o *output) isStderr() bool { return o.destination == destination{} }
 
-// reopen follows a rotation of the log file.
-func (l *logging) reopen() {
+// reopen reopens the log file after an external rotation.
+func (l *serverLog) reopen() {
 	if l.file == nil {
 		l.Warn("There is no log file to reopen, the log goes elsewhere")
 		return
@@ -158,30 +159,30 @@ func (l *logging) reopen() {
 	l.Info("Reopened the log file")
 }
 
-// logCheckEvery is how often a server looks whether its log file can be written.
-const logCheckEvery = time.Second
+// logCheckInterval is the time between checks that the log file is writable.
+const logCheckInterval = time.Second
 
-// checkLog tells of a log file that cannot be written: on standard error, since the log is what fails, and wherever warnings
-// are shown.
-func (r *running) checkLog() {
-	if r.log.file == nil {
-		r.logFails = false
-		r.node.EndWarning(node.WarnLogFile, "The log goes elsewhere now")
+// checkLog raises a node warning while the log file is not writable. It also reports the failure once on
+// standard error.
+func (d *daemon) checkLog() {
+	if d.log.file == nil {
+		d.logFails = false
+		d.node.EndWarning(node.WarnLogFile, "The log goes elsewhere now")
 		return
 	}
-	lost, err := r.log.file.Check()
-	r.lostLines.Store(int64(lost))
+	lost, err := d.log.file.Check()
+	d.lostLines.Store(int64(lost))
 	if err == nil {
-		r.logFails = false
-		r.node.EndWarning(node.WarnLogFile, "The log file can be written again")
+		d.logFails = false
+		d.node.EndWarning(node.WarnLogFile, "The log file can be written again")
 		return
 	}
 	text := fmt.Sprintf("The log file cannot be written, and loses lines: %v", err)
-	if !r.logFails {
-		fmt.Fprintf(r.log.stderr, "shoal: %s\n", text)
+	if !d.logFails {
+		fmt.Fprintf(d.log.stderr, "shoal: %s\n", text)
 	}
-	r.logFails = true
-	r.node.Warn(node.WarnLogFile, text)
+	d.logFails = true
+	d.node.Warn(node.WarnLogFile, text)
 }
 
-func (l *logging) close() { l.closeBut(output{}) }
+func (l *serverLog) close() { l.closeExcept(output{}) }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A log goes from a file that is rotated to a syslog, and back, while the server runs.
+// TestLogMoves switches a running server from a rotating log file to a syslog and back.
 func TestLogMoves(t *testing.T) {
 	collector, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -20,7 +20,7 @@ func TestLogMoves(t *testing.T) {
 		t.Helper()
 		buf := make([]byte, 64<<10)
 		for {
-			collector.SetReadDeadline(time.Now().Add(patience))
+			collector.SetReadDeadline(time.Now().Add(testTimeout))
 			n, _, err := collector.ReadFrom(buf)
 			if err != nil {
 				t.Fatalf("no line with %q: %v", text, err)
@@ -40,7 +40,7 @@ func TestLogMoves(t *testing.T) {
 		return len(list)
 	}
 	const small = ", logfile_size_limit: 100, logfile_max_num: 3"
-	path := configure(t, `logfile: "`+log+`"`+small)
+	path := writeConfig(t, `logfile: "`+log+`"`+small)
 	s := startServer(t, "-c", path)
 	eventually(t, "the log is rotated", func() bool {
 		return old() == 2 && strings.Contains(readFile(t, log), "[INF] Rotated log, backup saved as")
@@ -61,16 +61,16 @@ func TestLogMoves(t *testing.T) {
 		t.Errorf("status %d, %q", status, stderr)
 	}
 	rewrite(t, path, `logfile: "`+log+`"`)
-	s.order("reload")
+	s.admin("reload")
 	eventually(t, "the log is in the file again", func() bool { return strings.Contains(readFile(t, log), "Reloaded: logfile = "+log) })
 	before := old()
 	for range 5 {
-		s.order("reload")
+		s.admin("reload")
 	}
 	if old() != before {
 		t.Error("a file without a limit is rotated")
 	}
 	rewrite(t, path, `logfile: "`+log+`"`+small)
-	s.order("reload")
+	s.admin("reload")
 	eventually(t, "the limit counts at once", func() bool { return strings.Contains(readFile(t, log), "[INF] Rotated log") })
 }

@@ -18,60 +18,59 @@ import (
 	"shoal/node"
 )
 
-// memory is how much of it the process may take, and what says so.
-type memory struct {
-	bytes int
-	from  string
+// memoryLimit is the memory available to the process and the source of that limit.
+type memoryLimit struct {
+	bytes  int
+	source string
 }
 
-// The shares of the memory that messages may take which wait, and all of the Go runtime. What is left is for the buffers of
-// sockets, which count against the limit of a cgroup, and for garbage that is not collected in time.
+// Shares of the available memory for pending messages and for the whole Go runtime. The rest is left for
+// uncollected garbage and for socket buffers, which count against a cgroup's limit.
 const (
-	waitingShare = 0.25
+	pendingShare = 0.25
 	runtimeShare = 0.75
-	// minPendingBudget are a few messages of the usual largest size.
+	// minPendingBudget holds a few messages of the default maximum size.
 	minPendingBudget = 8 << 20
 )
 
-// fitMachine fills in the limits that depend on the machine.
-func (s *settings) fitMachine() {
+// applyMachineLimits sets the limits that depend on the machine.
+func (s *settings) applyMachineLimits() {
 	s.Node.OpenFiles, s.memory = openFileLimit(), availableMemory(os.DirFS("/"))
 	if s.Node.PendingBudget == 0 {
-		s.Node.PendingBudget, s.fitsBudget = pendingBudget(s.memory), true
+		s.Node.PendingBudget, s.autoBudget = pendingBudget(s.memory), true
 	}
 }
 
-// memoryCheckEvery is how often a server looks whether it may take as much memory as before.
-const memoryCheckEvery = 2 * time.Second
+// memoryCheckInterval is the time between checks of the memory limit.
+const memoryCheckInterval = 2 * time.Second
 
-// checkMemory has the server keep to the memory that it may take now: the limit of a cgroup can change at any time.
-func (r *running) checkMemory() {
-	old, m := r.settings(), availableMemory(os.DirFS("/"))
+// checkMemory adapts the server to the current memory limit. A cgroup's limit can change at any time.
+func (d *daemon) checkMemory() {
+	old, m := d.settings(), availableMemory(os.DirFS("/"))
 	change := m.bytes - old.memory.bytes
 	if m.bytes == 0 || max(change, -change) <= old.memory.bytes/16 {
-		return // what a virtual machine has goes up and down a little
+		return // the memory of a virtual machine fluctuates slightly
 	}
-	next, inner := *old, *old.Settings // others read the old ones
+	next, inner := *old, *old.Settings // copy, because other goroutines read the old settings
 	next.Settings, next.memory = &inner, m
-	if next.fitsBudget {
+	if next.autoBudget {
 		next.Node.PendingBudget = pendingBudget(m)
-		r.node.SetPendingBudget(next.Node.PendingBudget)
+		d.node.SetPendingBudget(next.Node.PendingBudget)
 	}
-	r.current.Store(&next)
-	next.limitRuntime(r.log.Logger)
+	d.current.Store(&next)
+	next.limitRuntime(d.log.Logger)
 }
 
-// pendingBudget returns what may wait for all clients together if nobody has said it.
-func pendingBudget(m memory) int {
+// pendingBudget returns the default limit for the pending bytes of all clients together.
+func pendingBudget(m memoryLimit) int {
 	if m.bytes == 0 {
 		return node.DefaultPendingBudget
 	}
-	mebibytes := int(waitingShare*float64(m.bytes)) >> 20
+	mebibytes := int(pendingShare*float64(m.bytes)) >> 20
 	return min(max(mebibytes<<20, minPendingBudget), node.DefaultPendingBudget)
 }
 
-// limitRuntime has the Go runtime collect garbage more often before the process takes more memory than it may, unless the
-// environment says when to. It logs the limits.
+// limitRuntime sets the Go runtime's soft memory limit, unless the environment sets it, and logs the limits.
 func (s *settings) limitRuntime(log *slog.Logger) {
 	m := s.memory
 	if m.bytes == 0 {
@@ -83,31 +82,31 @@ func (s *settings) limitRuntime(log *slog.Logger) {
 		debug.SetMemoryLimit(limit)
 	}
 	log.Info(fmt.Sprintf("Memory: %d MiB (%s). The server takes up to %d MiB, %d MiB of it for what waits for slow clients",
-		m.bytes>>20, m.from, limit>>20, s.Node.PendingBudget>>20))
+		m.bytes>>20, m.source, limit>>20, s.Node.PendingBudget>>20))
 	if usual := pendingBudget(m); s.Node.PendingBudget > int(limit) {
 		log.Warn(fmt.Sprintf("pending_budget is more than the server can take, so slow clients may get it killed; leave it out, which is %d MiB",
 			usual>>20))
 	}
 }
 
-// memoryLimitVariable is what the Go runtime reads its limit from.
+// memoryLimitVariable is the environment variable for the Go runtime's memory limit.
 const memoryLimitVariable = "GOMEMLIMIT"
 
-// availableMemory returns the least of what the machine has, what the cgroups allow that the process is in, and what the Go
-// runtime was told. It is zero if nothing of that is known. root is the file system.
-func availableMemory(root fs.FS) memory {
-	all := []memory{{physicalMemory(root), "what the machine has"}, {cgroupMemory(root), "the limit of the cgroup"}}
+// availableMemory returns the smallest of physical memory, the cgroup limits and GOMEMLIMIT, or zero if none
+// is known. root is the root file system.
+func availableMemory(root fs.FS) memoryLimit {
+	all := []memoryLimit{{physicalMemory(root), "what the machine has"}, {cgroupMemory(root), "the limit of the cgroup"}}
 	if os.Getenv(memoryLimitVariable) != "" {
-		all = append(all, memory{int(debug.SetMemoryLimit(-1)), memoryLimitVariable})
+		all = append(all, memoryLimit{int(debug.SetMemoryLimit(-1)), memoryLimitVariable})
 	}
-	all = slices.DeleteFunc(all, func(m memory) bool { return m.bytes == 0 })
+	all = slices.DeleteFunc(all, func(m memoryLimit) bool { return m.bytes == 0 })
 	if len(all) == 0 {
-		return memory{}
+		return memoryLimit{}
 	}
-	return slices.MinFunc(all, func(a, b memory) int { return cmp.Compare(a.bytes, b.bytes) })
+	return slices.MinFunc(all, func(a, b memoryLimit) int { return cmp.Compare(a.bytes, b.bytes) })
 }
 
-// physicalMemory returns how much memory the machine has, 0 if Linux does not tell.
+// physicalMemory returns the machine's memory in bytes, or 0 if it is unknown.
 func physicalMemory(root fs.FS) int {
 	text, err := fs.ReadFile(root, "proc/meminfo")
 	if err != nil {
@@ -122,7 +121,7 @@ func physicalMemory(root fs.FS) int {
 	return 0
 }
 
-// cgroupMemory returns the smallest limit of the cgroups that the process is in, 0 if there is none.
+// cgroupMemory returns the smallest memory limit of the process's cgroups, or 0 if there is none.
 func cgroupMemory(root fs.FS) int {
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
 	mounts, _ := fs.ReadFile(root, "proc/self/mountinfo")
@@ -132,11 +131,11 @@ func cgroupMemory(root fs.FS) int {
 		if !ok {
 			continue
 		}
-		// The limits of all groups above count as well, up to where a container can see them.
+		// The limits of all visible parent groups apply too.
 		for dir := m.directory(string(groups)); ; dir = path.Dir(dir) {
 			for _, file := range m.limits {
 				text, _ := fs.ReadFile(root, strings.TrimPrefix(path.Join(dir, file), "/"))
-				if limit, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil && limit > 0 { // it may be "max"
+				if limit, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil && limit > 0 { // the file may contain "max"
 					least = min(least, limit)
 				}
 			}
@@ -151,11 +150,11 @@ func cgroupMemory(root fs.FS) int {
 	return least
 }
 
-// cgroupMount is where cgroups that may limit memory are mounted.
+// cgroupMount is a mounted cgroup hierarchy that can limit memory.
 type cgroupMount struct {
-	root, point string   // which cgroup, and the directory where it is
-	controller  string   // as /proc/self/cgroup calls it, empty for version 2
-	limits      []string // the files that have limits
+	root, point string   // the mounted cgroup and its mount point
+	controller  string   // name in /proc/self/cgroup; empty for version 2
+	limits      []string // names of the limit files
 }
 
 // parseCgroupMount reads a line of /proc/self/mountinfo.
@@ -177,8 +176,8 @@ func parseCgroupMount(line string) (m cgroupMount, ok bool) {
 	return m, true
 }
 
-// directory returns where the cgroup of the process is, which groups tell as /proc/self/cgroup does. In a container that
-// may be a path of the machine outside, and then what is mounted is the group of the container.
+// directory returns the directory of the process's cgroup, given the content of /proc/self/cgroup. In a
+// container, that file may show a host path. The mount point is then the container's group.
 func (m *cgroupMount) directory(groups string) string {
 	for line := range strings.Lines(groups) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -193,8 +192,8 @@ func (m *cgroupMount) directory(groups string) string {
 	return m.point
 }
 
-// openFileLimit returns how many files the process may have open, 0 if there is no limit that matters. The Go runtime has
-// raised the soft limit to the hard one.
+// openFileLimit returns the open file limit, or 0 if it is practically unlimited. The Go runtime has already
+// raised the soft limit to the hard limit.
 func openFileLimit() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || uint64(limit.Cur) > math.MaxInt32 {

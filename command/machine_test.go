@@ -60,7 +60,7 @@ func TestAvailableMemory(t *testing.T) {
 			root["sys/fs/cgroup/"+path] = &fstest.MapFile{Data: []byte(text)}
 		}
 		if got := availableMemory(root); got.bytes>>20 != tt.want {
-			t.Errorf("%s: %d MiB (%s), want %d", tt.name, got.bytes>>20, got.from, tt.want)
+			t.Errorf("%s: %d MiB (%s), want %d", tt.name, got.bytes>>20, got.source, tt.want)
 		}
 	}
 	if got := availableMemory(fstest.MapFS{}); got.bytes != 0 {
@@ -70,14 +70,13 @@ func TestAvailableMemory(t *testing.T) {
 
 func TestPendingBudget(t *testing.T) {
 	for mebibytes, want := range map[int]int{0: node.DefaultPendingBudget, 16: 8 << 20, 512: 128 << 20, 2001: 500 << 20, 24105: 1 << 30} {
-		if got := pendingBudget(memory{bytes: mebibytes << 20}); got != want {
+		if got := pendingBudget(memoryLimit{bytes: mebibytes << 20}); got != want {
 			t.Errorf("of %d MiB, %d bytes may wait, want %d", mebibytes, got, want)
 		}
 	}
 }
 
-// memoryCgroup makes a cgroup with a limit in which a test can start a process. It returns its directory, or an empty string
-// where that cannot be done.
+// memoryCgroup creates a cgroup with a memory limit and returns its directory, or "" if that is not possible.
 func memoryCgroup(t *testing.T, limit int) string {
 	t.Helper()
 	groups, _ := os.ReadFile("/proc/self/cgroup")
@@ -101,8 +100,8 @@ func memoryCgroup(t *testing.T, limit int) string {
 	return ""
 }
 
-// TestLittleMemory gives a server 512 MiB, and has it send large messages to clients that read nothing, each of something
-// else. It must not be killed, and serve those who read.
+// TestLittleMemory limits a server to 512 MiB and sends different large messages to clients that never read.
+// The server must survive and keep serving a client that reads.
 func TestLittleMemory(t *testing.T) {
 	for _, tt := range []struct{ publishers, sleepers int }{{1, 14}, {10, 40}} {
 		t.Run(fmt.Sprintf("%d to %d", tt.publishers, tt.sleepers), func(t *testing.T) { testLittleMemory(t, tt.publishers, tt.sleepers) })
@@ -127,7 +126,7 @@ func testLittleMemory(t *testing.T, publishers, sleepers int) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { nc.Close() })
-		nc.SetDeadline(time.Now().Add(5 * patience))
+		nc.SetDeadline(time.Now().Add(5 * testTimeout))
 		r := bufio.NewReader(nc)
 		fmt.Fprint(nc, `CONNECT {"verbose":false}`+"\r\n"+send+"PING\r\n")
 		for line := ""; line != "PONG\r\n"; {
@@ -207,7 +206,7 @@ func TestMemoryLimitChanges(t *testing.T) {
 	})
 }
 
-// startServerIn is startServer for one in a cgroup.
+// startServerIn is like startServer, but runs the server in a cgroup.
 func startServerIn(t *testing.T, group string, args ...string) *server {
 	if group == "" {
 		return startServer(t, args...)
@@ -216,7 +215,8 @@ func startServerIn(t *testing.T, group string, args ...string) *server {
 	return startServerBy(t, shell, args...)
 }
 
-// TestFewFiles lets a server open 64 files. It must say how many clients that are, serve so many, and refuse the others.
+// TestFewFiles limits a server to 64 open files. The server must report the resulting client limit and
+// enforce it.
 func TestFewFiles(t *testing.T) {
 	s := startServerBy(t, exec.Command("sh", "-c", `ulimit -n 64 && exec "$0" "$@"`, binary), "-m", "-1")
 	const warning = "Only 64 files may be open, so 40 clients at most; raise LimitNOFILE or ulimit -n"
@@ -240,7 +240,7 @@ func TestFewFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { nc.Close() })
-		nc.SetDeadline(time.Now().Add(patience))
+		nc.SetDeadline(time.Now().Add(testTimeout))
 		fmt.Fprint(nc, `CONNECT {"verbose":false}`+"\r\nPING\r\n")
 		r := bufio.NewReader(nc)
 		for {
@@ -270,7 +270,7 @@ func TestFewFiles(t *testing.T) {
 	eventually(t, "there is room again", func() bool { return s.get("/healthz", &health) == http.StatusOK })
 }
 
-// TestSoftFileLimit makes sure that only the hard limit counts.
+// TestSoftFileLimit checks that only the hard limit applies.
 func TestSoftFileLimit(t *testing.T) {
 	s := startServerBy(t, exec.Command("sh", "-c", `ulimit -Sn 64 && exec "$0" "$@"`, binary))
 	if log := s.err.String(); strings.Contains(log, "files may be open") {
@@ -278,7 +278,7 @@ func TestSoftFileLimit(t *testing.T) {
 	}
 }
 
-// get asks for a page of monitoring, and returns the status.
+// get decodes a monitoring page into answer and returns the HTTP status.
 func (s *server) get(path string, answer any) int {
 	s.t.Helper()
 	r, err := http.Get(s.urls.Monitoring[0] + path)
@@ -292,8 +292,8 @@ func (s *server) get(path string, answer any) int {
 	return r.StatusCode
 }
 
-// TestFullDisk has the disk with the log and the state be full for a while. Messages go on, and whoever looks after the server
-// learns it.
+// TestFullDisk temporarily fills the disk that holds the log and the state. The server must keep serving and
+// warn the operator.
 func TestFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64k"); err != nil {
@@ -305,7 +305,7 @@ func TestFullDisk(t *testing.T) {
 	if err := os.WriteFile(filler, make([]byte, 1<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("the disk is not full: %v", err)
 	}
-	startMember(t, "b", []*server{s}) // of which the state tells
+	startMember(t, "b", []*server{s}) // causes a write to the state file
 
 	warnings := func() string {
 		var health struct{ Warning string }
@@ -313,7 +313,7 @@ func TestFullDisk(t *testing.T) {
 		return health.Warning
 	}
 	eventually(t, "the server says what is wrong", func() bool {
-		greeting(t, s.url()) // which is logged
+		greeting(t, s.url()) // causes a log line
 		w := warnings()
 		return strings.Contains(w, "The log file cannot be written") && strings.Contains(w, "Cannot write to state_dir")
 	})

@@ -17,8 +17,8 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// watchEvery is the time between two tables of `shoal members --watch`.
-const watchEvery = time.Second
+// watchInterval is the refresh interval of `shoal members --watch`.
+const watchInterval = time.Second
 
 // membersCommand is `shoal members`.
 func membersCommand(std streams) *cli.Command {
@@ -40,7 +40,7 @@ func membersCommand(std streams) *cli.Command {
 			&cli.BoolFlag{Name: "json", Usage: "write JSON", Destination: &asJSON},
 		),
 		Action: func(c *cli.Context) error {
-			if err := exactly(c, 0); err != nil {
+			if err := exactArgs(c, 0); err != nil {
 				return err
 			}
 			ctx, stop := untilInterrupted(c.Context)
@@ -59,7 +59,7 @@ func membersCommand(std streams) *cli.Command {
 					})
 				}
 				if !asJSON {
-					list.shorten()
+					list.trimDomain()
 				}
 				if watch && isTerminal(a.out) {
 					fmt.Fprint(a.out, "\x1b[H\x1b[2J")
@@ -67,28 +67,29 @@ func membersCommand(std streams) *cli.Command {
 				if err := showMembers(a.out, &list, asJSON, drift, time.Now()); err != nil {
 					return err
 				}
-				var wrong error
+				var healthErr error
 				if !asJSON && !drift {
-					wrong = list.wrong()
+					healthErr = list.healthError()
 				}
 				if !watch {
-					return wrong
+					return healthErr
 				}
-				if wrong != nil {
-					fmt.Fprintln(a.out, wrong)
+				if healthErr != nil {
+					fmt.Fprintln(a.out, healthErr)
 				}
 				select {
 				case <-ctx.Done():
 					return nil
-				case <-time.After(watchEvery):
+				case <-time.After(watchInterval):
 				}
 			}
 		},
 	}
 }
 
-// shorten leaves out the domain that the names of all servers have, such as cloud machines, as the table would be too wide.
-func (l *memberList) shorten() {
+// trimDomain removes the domain that all server names share. Full names of cloud machines make the table too
+// wide.
+func (l *memberList) trimDomain() {
 	var names []string
 	for _, m := range l.Members {
 		names = append(names, m.Name)
@@ -112,7 +113,8 @@ func (l *memberList) shorten() {
 	}
 }
 
-// commonDomain returns the longest end from a dot on that all of several names have, empty if there is none with a letter.
+// commonDomain returns the longest common suffix of names that starts with a dot and contains a letter. It
+// returns "" for fewer than two names.
 func commonDomain(names []string) string {
 	if len(names) < 2 {
 		return ""
@@ -127,8 +129,8 @@ func commonDomain(names []string) string {
 	return ""
 }
 
-// label returns the name of a server, and its address as well if others in the list have that name, as servers without a
-// configured one in containers do.
+// label returns a server's name, plus its address if the name is ambiguous. Containers often share a default
+// name.
 func (l *memberList) label(id, name string) string {
 	same, addr := 0, ""
 	for _, m := range l.Members {
@@ -145,8 +147,8 @@ func (l *memberList) label(id, name string) string {
 	return name + " (" + addr + ")"
 }
 
-// wrong says which servers should be there and are not, or do not reach each other, nil if all is well.
-func (l *memberList) wrong() error {
+// healthError returns an error if servers are missing, cannot reach each other, or this server found no peer.
+func (l *memberList) healthError() error {
 	var names []string
 	for _, m := range l.Members {
 		if m.Missing {
@@ -167,8 +169,8 @@ func (l *memberList) wrong() error {
 	return nil
 }
 
-// since returns when a server was started, or since when it has been away. A nats-server does not tell the first, so it
-// is since when there is a route.
+// since returns the start time of a live server, or the time an absent server was lost. A nats-server reports
+// no start time, so the start of its route is used.
 func (m *memberRow) since() time.Time {
 	if m.Boot.IsZero() || m.Liveness != "alive" {
 		return m.Since
@@ -214,7 +216,7 @@ func showMembers(w io.Writer, list *memberList, asJSON, drift bool, now time.Tim
 			age(now.Sub(p.Since)))
 	}
 	if len(list.Drift) > 0 {
-		fmt.Fprintf(w, "The servers differ in %s, see shoal members --drift.\n", counted(len(list.Drift), "setting"))
+		fmt.Fprintf(w, "The servers differ in %s, see shoal members --drift.\n", plural(len(list.Drift), "setting"))
 	}
 	return nil
 }
@@ -259,7 +261,7 @@ func orDash(text string) string {
 	return text
 }
 
-// age writes for how long something has been so.
+// age formats an elapsed time with at most two units.
 func age(d time.Duration) string {
 	switch {
 	case d < 0 || d > 100*365*24*time.Hour:
@@ -284,10 +286,10 @@ func rttCommand(std streams) *cli.Command {
 		Description: "The estimate comes from coordinates that servers learn by gossip. It takes some minutes to settle.",
 		Flags:       a.flags(),
 		Action: func(c *cli.Context) error {
-			if err := exactly(c, 2); err != nil {
+			if err := exactArgs(c, 2); err != nil {
 				return err
 			}
-			var got rttAnswer
+			var got rttResponse
 			path := "/rtt?" + url.Values{"a": {c.Args().Get(0)}, "b": {c.Args().Get(1)}}.Encode()
 			if err := a.call(c.Context, http.MethodGet, path, nil, &got); err != nil {
 				return err
@@ -308,17 +310,17 @@ func joinCommand(std streams) *cli.Command {
 		Description: "ADDR is a cluster address as --join takes it. The server goes on trying it as long as it runs.",
 		Flags:       a.flags(),
 		Action: func(c *cli.Context) error {
-			if err := exactly(c, 1); err != nil {
+			if err := exactArgs(c, 1); err != nil {
 				return err
 			}
-			var order joinOrder
-			if err := (joinValue{&order.Addrs, new(bool)}).Set(c.Args().First()); err != nil {
+			var req joinRequest
+			if err := (joinValue{&req.Addrs, new(bool)}).Set(c.Args().First()); err != nil {
 				return err
 			}
-			if err := a.call(c.Context, http.MethodPost, "/join", order, nil); err != nil {
+			if err := a.call(c.Context, http.MethodPost, "/join", req, nil); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(a.out, "Joined %s\n", strings.Join(order.Addrs, ", "))
+			_, err := fmt.Fprintf(a.out, "Joined %s\n", strings.Join(req.Addrs, ", "))
 			return err
 		},
 	}
@@ -336,19 +338,19 @@ func leaveCommand(std streams) *cli.Command {
 		Flags:       a.flags(&cli.BoolFlag{Name: "now", Usage: "close all connections at once", Destination: &now}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				if err := exactly(c, 1); err != nil {
+				if err := exactArgs(c, 1); err != nil {
 					return err
 				}
 			}
-			var got leaveAnswer
-			if err := a.call(c.Context, http.MethodPost, "/leave", leaveOrder{c.Args().First(), now}, &got); err != nil {
+			var got leaveResponse
+			if err := a.call(c.Context, http.MethodPost, "/leave", leaveRequest{c.Args().First(), now}, &got); err != nil {
 				return err
 			}
 			text := "%s leaves, and sends its %s elsewhere\n"
 			if now {
 				text = "%s stops, and closes its %s\n"
 			}
-			_, err := fmt.Fprintf(a.out, text, got.Server, counted(int(got.Connections), "client"))
+			_, err := fmt.Fprintf(a.out, text, got.Server, plural(int(got.Connections), "client"))
 			return err
 		},
 	}
@@ -369,18 +371,18 @@ func drainCommand(std streams) *cli.Command {
 			&cli.BoolFlag{Name: "wait", Usage: "return when it has no clients any more", Destination: &wait},
 		),
 		Action: func(c *cli.Context) error {
-			if err := exactly(c, 1); err != nil {
+			if err := exactArgs(c, 1); err != nil {
 				return err
 			}
-			var got drainAnswer
-			if err := a.call(c.Context, http.MethodPost, "/drain", drainOrder{c.Args().First(), force}, &got); err != nil {
+			var got drainResponse
+			if err := a.call(c.Context, http.MethodPost, "/drain", drainRequest{c.Args().First(), force}, &got); err != nil {
 				return err
 			}
 			if !wait {
 				_, err := fmt.Fprintf(a.out, "%s drains, shoal undrain %s takes it back\n", got.Server, c.Args().First())
 				return err
 			}
-			if err := a.untilDrained(c.Context, got.ID, got.Server); err != nil {
+			if err := a.waitDrained(c.Context, got.ID, got.Server); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(a.out, "%s has no clients any more, shoal undrain %s takes it back\n", got.Server, c.Args().First())
@@ -389,8 +391,8 @@ func drainCommand(std streams) *cli.Command {
 	}
 }
 
-// untilDrained returns when a server has no clients any more.
-func (a *adminClient) untilDrained(ctx context.Context, id, name string) error {
+// waitDrained waits until a server has no clients.
+func (a *adminClient) waitDrained(ctx context.Context, id, name string) error {
 	ctx, stop := untilInterrupted(ctx)
 	defer stop()
 	for {
@@ -402,7 +404,7 @@ func (a *adminClient) untilDrained(ctx context.Context, id, name string) error {
 		switch {
 		case i < 0:
 			return fmt.Errorf("%s has left meanwhile", name)
-		case list.Members[i].Connections == nil: // it could not be asked
+		case list.Members[i].Connections == nil: // no status this time; retry
 		case !list.Members[i].Draining:
 			return fmt.Errorf("%s was told to take clients again", name)
 		case *list.Members[i].Connections == 0:
@@ -411,7 +413,7 @@ func (a *adminClient) untilDrained(ctx context.Context, id, name string) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("interrupted, %s goes on draining", name)
-		case <-time.After(watchEvery / 4):
+		case <-time.After(watchInterval / 4):
 		}
 	}
 }
@@ -425,11 +427,11 @@ func undrainCommand(std streams) *cli.Command {
 		ArgsUsage: "SERVER",
 		Flags:     a.flags(),
 		Action: func(c *cli.Context) error {
-			if err := exactly(c, 1); err != nil {
+			if err := exactArgs(c, 1); err != nil {
 				return err
 			}
-			var got drainAnswer
-			if err := a.call(c.Context, http.MethodPost, "/undrain", drainOrder{Server: c.Args().First()}, &got); err != nil {
+			var got drainResponse
+			if err := a.call(c.Context, http.MethodPost, "/undrain", drainRequest{Server: c.Args().First()}, &got); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(a.out, "%s takes clients again\n", got.Server)

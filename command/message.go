@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// checkSubject refuses what no server would deliver. Only subscriptions may have wildcards.
+// checkSubject returns an error if subject is invalid. Only subscriptions allow wildcards.
 func checkSubject(subject string, wildcards bool) error {
 	tokens := strings.Split(subject, ".")
 	for i, token := range tokens {
@@ -29,7 +29,7 @@ func checkSubject(subject string, wildcards bool) error {
 	return nil
 }
 
-// checkQueue refuses what is not the name of a queue group.
+// checkQueue returns an error if queue is not a valid queue group name.
 func checkQueue(queue string) error {
 	if strings.ContainsAny(queue, " \t\r\n") {
 		return fmt.Errorf("--queue: %q contains a space", queue)
@@ -54,8 +54,8 @@ func parseHeaders(lines []string) (nats.Header, error) {
 	return header, nil
 }
 
-// body returns the text of a message: the argument, or standard input for "-" and for no argument
-// at all if that is not a terminal.
+// body returns the payload from the second argument. It reads standard input if the argument is "-", or if it
+// is missing and standard input is not a terminal.
 func (c *client) body(nc *nats.Conn, args cli.Args) ([]byte, error) {
 	if text := args.Get(1); args.Len() > 1 && text != "-" {
 		return []byte(text), nil
@@ -66,7 +66,7 @@ func (c *client) body(nc *nats.Conn, args cli.Args) ([]byte, error) {
 	limit := nc.MaxPayload()
 	data, err := io.ReadAll(io.LimitReader(c.in, limit+1))
 	if err != nil {
-		return nil, fmt.Errorf("cannot read standard input: %w", reason(err))
+		return nil, fmt.Errorf("cannot read standard input: %w", cause(err))
 	}
 	if int64(len(data)) > limit {
 		return nil, fmt.Errorf("standard input is longer than the %d bytes that the server allows", limit)
@@ -74,7 +74,7 @@ func (c *client) body(nc *nats.Conn, args cli.Args) ([]byte, error) {
 	return data, nil
 }
 
-// publishError explains why the library did not accept a message.
+// publishError explains why nats.go rejected a message.
 func publishError(nc *nats.Conn, msg *nats.Msg, err error) error {
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload):
@@ -94,7 +94,7 @@ func isTerminal(stream any) bool {
 	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
 		return false
 	}
-	// The null device is a character device, too, but nobody types there.
+	// The null device is also a character device.
 	null, err := os.Stat(os.DevNull)
 	return err == nil && !os.SameFile(info, null)
 }

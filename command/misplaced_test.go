@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// TestMisplacedInvitation gives an invitation to everything that is not meant to have one.
+// TestMisplacedInvitation checks that a token in the wrong place is rejected and never printed.
 func TestMisplacedInvitation(t *testing.T) {
 	t.Chdir(t.TempDir())
-	token := invited.token()
+	token := testInvitation.token()
 	for _, args := range [][]string{
 		{token},
 		{"SHOAL_INVITE=" + token + " shoal"},
@@ -44,7 +44,7 @@ func TestMisplacedInvitation(t *testing.T) {
 		`cluster { gossip { key_file: "%s" } }`,
 		`server_name: "%s"`,
 	} {
-		path := configure(t, fmt.Sprintf(file, token))
+		path := writeConfig(t, fmt.Sprintf(file, token))
 		status, _, stderr := runCommand("", "-t", "-c", path)
 		if status != 1 || !strings.Contains(stderr, ": that is an invitation, ") || strings.Contains(stderr, token) {
 			t.Errorf("%s: status %d, %q", file, status, stderr)
@@ -55,10 +55,10 @@ func TestMisplacedInvitation(t *testing.T) {
 	}
 }
 
-// TestInvitationInArguments looks for the token of a running server where everybody sees it.
+// TestInvitationInArguments checks that the process list does not show the token.
 func TestInvitationInArguments(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
-	token := invited.token()
+	token := testInvitation.token()
 	for _, invite := range []string{token, "SHOAL_INVITE=" + token + " shoal"} {
 		s := startServer(t, "--invite", invite, "--cluster", "nats://127.0.0.1:-1")
 		cmdline := readFile(t, filepath.Join("/proc", fmt.Sprint(s.cmd.Process.Pid), "cmdline"))
@@ -68,14 +68,14 @@ func TestInvitationInArguments(t *testing.T) {
 	}
 }
 
-// TestInvitationInOrder sends a server an invitation to join, as a client does that does not look at it.
-func TestInvitationInOrder(t *testing.T) {
+// TestInvitationInJoinRequest sends a token as a join address, bypassing the validation in `shoal join`.
+func TestInvitationInJoinRequest(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	s := startMember(t, "a", nil)
 	a := newAdminClient(streams{})
 	a.server = s.port()
-	token := invited.token()
-	err := a.call(t.Context(), http.MethodPost, "/join", joinOrder{[]string{token}}, nil)
+	token := testInvitation.token()
+	err := a.call(t.Context(), http.MethodPost, "/join", joinRequest{[]string{token}}, nil)
 	if err == nil || !strings.Contains(err.Error(), "that is an invitation") || strings.Contains(s.err.String(), token) {
 		t.Errorf("%v, and the log has %s", err, s.err.String())
 	}

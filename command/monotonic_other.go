@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// monotonic is the time of the clock by which systemd orders what it is told, which runs on Linux alone.
+// monotonic returns an error, because systemd runs only on Linux.
 func monotonic() (time.Duration, error) { return 0, errors.ErrUnsupported }

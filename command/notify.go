@@ -12,15 +12,14 @@ import (
 	"time"
 )
 
-// notifier tells the service manager that has started the server how the server is, in the way of systemd:
-// lines in a datagram to a socket. Without such a manager it does nothing.
+// notifier sends the server's status to the service manager. Without a service manager it sends nothing.
 type notifier struct {
-	socket   string // empty if nobody listens
+	socket   string // empty without a service manager
 	watchdog time.Duration
 	log      *slog.Logger
 }
 
-// newNotifier returns the notifier that the environment asks for.
+// newNotifier returns a notifier configured by NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID.
 func newNotifier(log *slog.Logger) *notifier {
 	n := &notifier{socket: os.Getenv("NOTIFY_SOCKET"), log: log}
 	if n.socket == "" {
@@ -31,7 +30,7 @@ func newNotifier(log *slog.Logger) *notifier {
 		n.socket = ""
 		return n
 	}
-	// The variables may have been inherited from a process that was meant.
+	// The watchdog variables may be meant for a parent process.
 	if pid := os.Getenv("WATCHDOG_PID"); pid != "" && pid != strconv.Itoa(os.Getpid()) {
 		return n
 	}
@@ -45,18 +44,18 @@ func newNotifier(log *slog.Logger) *notifier {
 	return n
 }
 
-// managerPatience is how long the service manager may take to read.
-const managerPatience = time.Second
+// sendTimeout limits the time to send a notification.
+const sendTimeout = time.Second
 
-// tell sends lines such as READY=1. That it failed is logged: the manager draws its own conclusions.
-func (n *notifier) tell(lines ...string) {
+// send sends lines such as READY=1. It only logs a failure; the manager's own timeouts handle the rest.
+func (n *notifier) send(lines ...string) {
 	if n.socket == "" {
 		return
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: n.socket, Net: "unixgram"})
 	if err == nil {
 		defer conn.Close()
-		if err = conn.SetWriteDeadline(time.Now().Add(managerPatience)); err == nil {
+		if err = conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err == nil {
 			_, err = conn.Write([]byte(strings.Join(lines, "\n")))
 		}
 	}
@@ -65,26 +64,26 @@ func (n *notifier) tell(lines ...string) {
 	}
 }
 
-// timeBeyond is what a step may take longer than was announced.
-const timeBeyond = 10 * time.Second
+// timeoutMargin is added to every requested timeout.
+const timeoutMargin = 10 * time.Second
 
-// extend asks the manager for so much time, and a little more, however short its own timeouts are.
-func extend(d time.Duration) string {
-	return "EXTEND_TIMEOUT_USEC=" + strconv.FormatInt((d+timeBeyond).Microseconds(), 10)
+// extendTimeout returns the line that extends the manager's timeout to d plus a margin.
+func extendTimeout(d time.Duration) string {
+	return "EXTEND_TIMEOUT_USEC=" + strconv.FormatInt((d+timeoutMargin).Microseconds(), 10)
 }
 
 func (n *notifier) starting(within time.Duration) {
-	n.tell("STATUS=Starting", extend(within))
+	n.send("STATUS=Starting", extendTimeout(within))
 }
 
-func (n *notifier) ready() { n.tell("READY=1", "STATUS=Serving clients") }
+func (n *notifier) ready() { n.send("READY=1", "STATUS=Serving clients") }
 
-// stopping says that the server ends by itself within a time. what is said to people.
-func (n *notifier) stopping(what string, within time.Duration) {
-	n.tell("STOPPING=1", "STATUS="+what, extend(within))
+// stopping reports that the server will exit within the given time. status is shown to operators.
+func (n *notifier) stopping(status string, within time.Duration) {
+	n.send("STOPPING=1", "STATUS="+status, extendTimeout(within))
 }
 
-// reload runs reload, between words that let the manager wait for its end.
+// reload calls reload and reports its start and end, so that the manager can wait for it.
 func (n *notifier) reload(reload func()) {
 	if n.socket == "" {
 		reload()
@@ -96,13 +95,13 @@ func (n *notifier) reload(reload func()) {
 		reload()
 		return
 	}
-	n.tell("RELOADING=1", fmt.Sprintf("MONOTONIC_USEC=%d", now.Microseconds()))
-	defer n.tell("READY=1")
+	n.send("RELOADING=1", fmt.Sprintf("MONOTONIC_USEC=%d", now.Microseconds()))
+	defer n.send("READY=1")
 	reload()
 }
 
-// watch gives signs of life twice in the time of the watchdog, as long as alive returns nil in time. The
-// function that it returns ends that.
+// watch sends two keep-alives per watchdog interval, as long as alive returns nil in time. stop ends the
+// goroutine and waits for it.
 func (n *notifier) watch(alive func(context.Context) error) (stop func()) {
 	if n.socket == "" || n.watchdog == 0 {
 		return func() {}
@@ -127,14 +126,14 @@ func (n *notifier) watch(alive func(context.Context) error) (stop func()) {
 	}
 }
 
-// check gives one sign of life, if there is life.
+// check sends one keep-alive if alive succeeds.
 func (n *notifier) check(ctx context.Context, alive func(context.Context) error) {
 	within, cancel := context.WithTimeout(ctx, n.watchdog/2)
 	defer cancel()
 	err := alive(within)
 	switch {
 	case err == nil:
-		n.tell("WATCHDOG=1")
+		n.send("WATCHDOG=1")
 	case ctx.Err() == nil:
 		n.log.Error("The server does not respond, its watchdog will end it if that goes on", "error", err)
 	}

@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// manager is a service manager as a server sees it.
+// manager is a fake service manager.
 type manager struct {
 	t    *testing.T
 	conn *net.UnixConn
 }
 
-// newManager has the servers of this test tell a manager how they are, at a socket with that name.
+// newManager listens on socket and directs the notifications of this test's servers to it.
 func newManager(t *testing.T, socket string) *manager {
 	t.Helper()
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
@@ -32,19 +32,19 @@ func newManager(t *testing.T, socket string) *manager {
 	return &manager{t, conn}
 }
 
-// told returns what the manager is told next, line by line, but for signs of life.
-func (m *manager) told() (lines []string) {
+// next returns the lines of the next notification, skipping watchdog keep-alives.
+func (m *manager) next() (lines []string) {
 	m.t.Helper()
 	for {
-		if lines = m.toldAny(); lines[0] != "WATCHDOG=1" {
+		if lines = m.nextAny(); lines[0] != "WATCHDOG=1" {
 			return lines
 		}
 	}
 }
 
-func (m *manager) toldAny() []string {
+func (m *manager) nextAny() []string {
 	m.t.Helper()
-	if err := m.conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := m.conn.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 		m.t.Fatal(err)
 	}
 	buf := make([]byte, 4096)
@@ -55,10 +55,10 @@ func (m *manager) toldAny() []string {
 	return strings.Split(string(buf[:n]), "\n")
 }
 
-// wants waits for a message with exactly these lines.
-func (m *manager) wants(lines ...string) {
+// want checks that the next notification has exactly these lines.
+func (m *manager) want(lines ...string) {
 	m.t.Helper()
-	if got := m.told(); !slices.Equal(got, lines) {
+	if got := m.next(); !slices.Equal(got, lines) {
 		m.t.Fatalf("the manager was told %q, want %q", got, lines)
 	}
 }
@@ -72,18 +72,18 @@ func TestNotifyLife(t *testing.T) {
 		t.Run(socket[:1], func(t *testing.T) {
 			m := newManager(t, socket)
 			s := startServer(t, "--ready_timeout", "3s")
-			m.wants("STATUS=Starting", "EXTEND_TIMEOUT_USEC=13000000")
-			m.wants("READY=1", "STATUS=Serving clients")
+			m.want("STATUS=Starting", "EXTEND_TIMEOUT_USEC=13000000")
+			m.want("READY=1", "STATUS=Serving clients")
 
 			s.signal(syscall.SIGHUP)
-			got := m.told()
+			got := m.next()
 			if len(got) != 2 || got[0] != "RELOADING=1" || !regexp.MustCompile(`^MONOTONIC_USEC=[1-9]\d*$`).MatchString(got[1]) {
 				t.Errorf("the manager was told %q of a reload", got)
 			}
-			m.wants("READY=1")
+			m.want("READY=1")
 
 			s.signal(syscall.SIGTERM)
-			m.wants("STOPPING=1", "STATUS=Shutting down", "EXTEND_TIMEOUT_USEC=13000000")
+			m.want("STOPPING=1", "STATUS=Shutting down", "EXTEND_TIMEOUT_USEC=13000000")
 			if status := s.wait(); status != 0 {
 				t.Errorf("status %d", status)
 			}
@@ -97,17 +97,17 @@ func TestNotifyLameDuck(t *testing.T) {
 			m := newManager(t, filepath.Join(t.TempDir(), "notify"))
 			s := startServer(t, "--lame_duck_duration", "60s", "--lame_duck_grace_period", "30s", "--cluster", "nats://127.0.0.1:-1")
 			client := connect(t, s, "x")
-			m.told()
-			m.wants("READY=1", "STATUS=Serving clients")
+			m.next()
+			m.want("READY=1", "STATUS=Serving clients")
 			if how == "signal" {
 				s.signal(syscall.SIGUSR2)
 			} else {
-				s.order("leave")
+				s.admin("leave")
 			}
 			// 60 s for the lame duck, 3 s to shut down, and 10 s to spare.
-			m.wants("STOPPING=1", "STATUS=Sending clients to other servers", "EXTEND_TIMEOUT_USEC=73000000")
+			m.want("STOPPING=1", "STATUS=Sending clients to other servers", "EXTEND_TIMEOUT_USEC=73000000")
 			client.conn.Close()
-			m.wants("STOPPING=1", "STATUS=Shutting down", "EXTEND_TIMEOUT_USEC=13000000")
+			m.want("STOPPING=1", "STATUS=Shutting down", "EXTEND_TIMEOUT_USEC=13000000")
 			s.wait()
 		})
 	}
@@ -118,10 +118,10 @@ func TestNotifyWatchdog(t *testing.T) {
 	t.Setenv("WATCHDOG_USEC", "100000")
 	s := startServer(t)
 	for range 2 {
-		m.told()
+		m.next()
 	}
 	for range 3 {
-		if got := m.toldAny(); !slices.Equal(got, []string{"WATCHDOG=1"}) {
+		if got := m.nextAny(); !slices.Equal(got, []string{"WATCHDOG=1"}) {
 			t.Fatalf("the manager was told %q", got)
 		}
 	}
@@ -132,7 +132,7 @@ func TestNotifyWatchdog(t *testing.T) {
 	}
 }
 
-func TestNotifyNobody(t *testing.T) {
+func TestNotifyBadEnvironment(t *testing.T) {
 	for _, tt := range []struct{ name, socket, usec, pid, says string }{
 		{"nobody", "", "1000000", "", ""},
 		{"gone", filepath.Join(t.TempDir(), "gone"), "", "", "Cannot tell the service manager"},

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// defaultCost is what nats-servers' tools use as well: a tenth of a second for each login.
+	// defaultCost matches the NATS tools. A login takes about 0.1 seconds.
 	defaultCost = 11
-	// highestCost takes more than ten seconds, and clients have two.
-	highestCost = 17
-	// longestPassword is what bcrypt takes into account.
-	longestPassword = 72
+	// maxCost already takes over ten seconds, while the default login timeout is two.
+	maxCost = 17
+	// maxPasswordLength is the number of bytes that bcrypt uses.
+	maxPasswordLength = 72
 )
 
 // passwdCommand is `shoal passwd`.
@@ -34,12 +34,12 @@ func passwdCommand(std streams) *cli.Command {
 			"new password and prints it before its hash.",
 		Flags: []cli.Flag{
 			&cli.GenericFlag{Name: "cost", Usage: "one more doubles the time of each login, and of each guess, `N`",
-				DefaultText: fmt.Sprint(defaultCost), Value: numberValue{number: &p.cost, min: bcrypt.MinCost, max: highestCost}},
+				DefaultText: fmt.Sprint(defaultCost), Value: numberValue{number: &p.cost, min: bcrypt.MinCost, max: maxCost}},
 			&cli.BoolFlag{Name: "generate", Usage: "make a random password", Destination: &p.generate},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				// Without the argument, which may be the password.
+				// Do not print the argument: it may be the password.
 				return errors.New("passwd: takes no arguments, which everybody on this machine may see; it asks for the password")
 			}
 			return p.run()
@@ -47,7 +47,7 @@ func passwdCommand(std streams) *cli.Command {
 	}
 }
 
-// passwd makes hashes.
+// passwd implements `shoal passwd`.
 type passwd struct {
 	streams
 	cost     int
@@ -80,8 +80,8 @@ func (p *passwd) password() (string, error) {
 		return "", err
 	case password == "":
 		return "", errors.New("the password is empty")
-	case len(password) > longestPassword:
-		return "", fmt.Errorf("the password has %d bytes, of which bcrypt would ignore all after %d", len(password), longestPassword)
+	case len(password) > maxPasswordLength:
+		return "", fmt.Errorf("the password has %d bytes, of which bcrypt would ignore all after %d", len(password), maxPasswordLength)
 	}
 	return password, nil
 }
@@ -90,11 +90,11 @@ func (p *passwd) read() (string, error) {
 	if file, ok := p.in.(*os.File); ok && isTerminal(file) {
 		return p.askTwice(int(file.Fd()))
 	}
-	const longest = 4096 // long enough to tell how much too long a password is
-	in := bufio.NewReader(io.LimitReader(p.in, longest))
+	const maxInput = 4096 // enough to report the length of an overlong password
+	in := bufio.NewReader(io.LimitReader(p.in, maxInput))
 	line, err := in.ReadString('\n')
 	if err != nil && err != io.EOF {
-		return "", fmt.Errorf("cannot read standard input: %w", reason(err))
+		return "", fmt.Errorf("cannot read standard input: %w", cause(err))
 	}
 	if _, err := in.ReadByte(); err == nil {
 		return "", errors.New("standard input has more than one line, only one password is hashed at a time")
@@ -102,8 +102,8 @@ func (p *passwd) read() (string, error) {
 	return strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"), nil
 }
 
-// askTwice reads a password from a terminal. The questions do not go to the output, which may be a
-// file for the hash.
+// askTwice reads and confirms a password on a terminal. Prompts go to standard error, because standard output
+// may be redirected to a file.
 func (p *passwd) askTwice(terminal int) (string, error) {
 	var answers [2]string
 	for i, question := range []string{"Password: ", "Once more: "} {
@@ -111,7 +111,7 @@ func (p *passwd) askTwice(terminal int) (string, error) {
 		answer, err := term.ReadPassword(terminal)
 		fmt.Fprintln(p.err)
 		if err != nil {
-			return "", fmt.Errorf("cannot read from the terminal: %w", reason(err))
+			return "", fmt.Errorf("cannot read from the terminal: %w", cause(err))
 		}
 		answers[i] = string(answer)
 	}

@@ -16,7 +16,7 @@ func passwdOf(t *testing.T, input string, args ...string) (status int, out, errs
 }
 
 func TestPasswdFromPipe(t *testing.T) {
-	long := strings.Repeat("x", longestPassword)
+	long := strings.Repeat("x", maxPasswordLength)
 	for _, tt := range []struct{ input, password string }{
 		{"s3cret\n", "s3cret"},
 		{"s3cret", "s3cret"},

@@ -8,17 +8,17 @@ import (
 	"shoal/loadtest"
 )
 
-// progressBar shows on a terminal how far something is, in one line that it overwrites.
+// progressBar shows progress on one terminal line, which it overwrites.
 type progressBar struct {
-	out   io.Writer // nil if nothing is to be shown
+	out   io.Writer // nil if the bar is off
 	style style
 	drawn time.Time
 }
 
 const (
 	progressWidth = 30
-	// redraw is how often the line changes: often enough to look alive, seldom enough to read.
-	redraw = 200 * time.Millisecond
+	// redrawInterval is short enough to show activity and long enough to read the line.
+	redrawInterval = 200 * time.Millisecond
 )
 
 func newProgressBar(out io.Writer, off bool) *progressBar {
@@ -30,15 +30,15 @@ func newProgressBar(out io.Writer, off bool) *progressBar {
 }
 
 func (b *progressBar) show(p loadtest.Progress) {
-	if b.out == nil || time.Since(b.drawn) < redraw {
+	if b.out == nil || time.Since(b.drawn) < redrawInterval {
 		return
 	}
 	b.drawn = time.Now()
 	rate := ""
 	if p.PerSecond >= 1 {
-		rate = grouped(uint64(p.PerSecond)) + " msg/s"
+		rate = withCommas(uint64(p.PerSecond)) + " msg/s"
 	}
-	// Phases are padded, lest the bar jumps. The frame tells an empty bar from none.
+	// Pad the phase so that the bar does not move. The frame makes an empty bar visible.
 	fmt.Fprintf(b.out, "\r%-11s ▕%s▏ %3.0f %%  %s\x1b[K", p.Phase, b.style.paint(cyan, b.style.bar(p.Done, progressWidth)), 100*p.Done, rate)
 }
 

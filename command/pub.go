@@ -29,7 +29,7 @@ func pubCommand(std streams) *cli.Command {
 				Value: numberValue{number: &count, min: 1, max: math.MaxInt32}},
 		}, c.flags()...),
 		Action: func(ctx *cli.Context) error {
-			if err := arguments(ctx, 1, 2); err != nil {
+			if err := checkArgs(ctx, 1, 2); err != nil {
 				return err
 			}
 			header, err := parseHeaders(headers.Value())
@@ -41,7 +41,7 @@ func pubCommand(std streams) *cli.Command {
 	}
 }
 
-// pub publishes msg, whose body is still in args, count times.
+// pub publishes msg count times, with the body that args selects.
 func (c *client) pub(ctx context.Context, args cli.Args, msg *nats.Msg, count int) error {
 	if err := checkSubject(msg.Subject, false); err != nil {
 		return err
@@ -75,6 +75,6 @@ func (c *client) pub(ctx context.Context, args cli.Args, msg *nats.Msg, count in
 	if sent != 1 {
 		each = " each"
 	}
-	c.notice("%s of %s%s published to %s", counted(sent, "message"), counted(len(msg.Data), "byte"), each, msg.Subject)
+	c.notice("%s of %s%s published to %s", plural(sent, "message"), plural(len(msg.Data), "byte"), each, msg.Subject)
 	return nil
 }

@@ -12,126 +12,125 @@ import (
 	"shoal/node/config"
 )
 
-// readFunc reads the settings of the server again: its file, with its flags over it.
+// readFunc reads the configuration file again and applies the flags on top.
 type readFunc func() (*settings, []config.Warning, error)
 
-// reloadTime is how long a reload may wait for other servers, which take over new keys of gossip.
-const reloadTime = 5 * time.Second
+// reloadTimeout limits the wait for other servers to install new gossip keys.
+const reloadTimeout = 5 * time.Second
 
-// reloaded is what has become of a reload.
-type reloaded struct {
+// reloadResult is the outcome of a reload.
+type reloadResult struct {
 	changes []config.Change
 	err     error
 }
 
-// askReload has the server reload, and returns in what the settings differ now.
-func (r *running) askReload(ctx context.Context) ([]config.Change, error) {
-	done := make(chan reloaded, 1)
+// requestReload asks the main loop to reload and returns the changes.
+func (d *daemon) requestReload(ctx context.Context) ([]config.Change, error) {
+	done := make(chan reloadResult, 1)
 	select {
-	case r.reloads <- done:
+	case d.reloads <- done:
 		got := <-done
 		return got.changes, got.err
-	case <-r.node.Done():
+	case <-d.node.Done():
 		return nil, errors.New("the server is shutting down")
 	case <-ctx.Done():
 		return nil, errors.New("the server is busy with something else, try again")
 	}
 }
 
-// reload has the server be as its file and its flags say now, all or nothing, and logs what that means.
-func (r *running) reload() reloaded {
-	changes, err := r.tryReload()
+// reload applies the current configuration file and flags, completely or not at all, and logs the result.
+func (d *daemon) reload() reloadResult {
+	changes, err := d.tryReload()
 	if err != nil {
 		var several config.Errors
 		if !errors.As(err, &several) {
-			r.log.Error("Failed to reload server configuration: " + oneLine(err.Error()))
+			d.log.Error("Failed to reload server configuration: " + oneLine(err.Error()))
 		}
 		for _, one := range several {
-			r.log.Error("Failed to reload server configuration: " + oneLine(one.Error()))
+			d.log.Error("Failed to reload server configuration: " + oneLine(one.Error()))
 		}
-		return reloaded{err: err}
+		return reloadResult{err: err}
 	}
 	for _, c := range changes {
-		r.log.Info("Reloaded: " + oneLine(c.String()))
+		d.log.Info("Reloaded: " + oneLine(c.String()))
 	}
 	text := "Reloaded server configuration"
-	if digest := r.settings().Digest; digest != "" {
+	if digest := d.settings().Digest; digest != "" {
 		text += " (" + digest + ")"
 	}
-	r.log.Info(text)
-	return reloaded{changes: changes}
+	d.log.Info(text)
+	return reloadResult{changes: changes}
 }
 
-// tryReload does that. Everything that can fail comes before anything that others see.
-func (r *running) tryReload() (changes []config.Change, err error) {
-	old := r.settings()
-	next, warnings, err := r.read()
+// tryReload performs a reload. Steps that can fail come before steps with visible effects.
+func (d *daemon) tryReload() (changes []config.Change, err error) {
+	old := d.settings()
+	next, warnings, err := d.read()
 	if err != nil {
 		return nil, err
 	}
 	for _, w := range warnings {
-		r.log.Warn(w.String())
+		d.log.Warn(w.String())
 	}
-	if err := next.prepare(r.log.Logger); err != nil {
+	if err := next.prepare(d.log.Logger); err != nil {
 		return nil, err
 	}
 	if next.AdminSocket != old.AdminSocket {
-		return nil, next.place(errors.New("admin_socket: it cannot change while the server runs, restart it"))
+		return nil, next.withSource(errors.New("admin_socket: it cannot change while the server runs, restart it"))
 	}
-	next.Node.Logger, next.Node.Leave, next.Node.Cluster.KeepGossipKeys = r.log.Logger, r.order, r.keepKeys
-	if keys := r.kept.Load(); keys != nil && next.GossipKeyFile == "" && len(next.Node.Cluster.GossipKeys) > 0 {
-		next.Node.Cluster.GossipKeys = *keys // the environment still has those of the start
+	next.Node.Logger, next.Node.Leave, next.Node.Cluster.KeepGossipKeys = d.log.Logger, d.requestLeave, d.saveKeys
+	if keys := d.savedKeys.Load(); keys != nil && next.GossipKeyFile == "" && len(next.Node.Cluster.GossipKeys) > 0 {
+		next.Node.Cluster.GossipKeys = *keys // the environment still holds the initial keys
 	}
-	x, err := r.extras.next(old, next, r.node)
+	x, err := d.endpoints.next(old, next, d.node)
 	if err != nil {
 		return nil, err
 	}
-	output, err := r.log.open(next)
+	output, err := d.log.open(next)
 	if err != nil {
-		x.closeBut(r.extras)
+		x.closeExcept(d.endpoints)
 		return nil, err
 	}
 
-	before := r.log.change(output) // the node asks what is logged
-	r.current.Store(next)
-	ctx, cancel := context.WithTimeout(context.Background(), reloadTime)
+	before := d.log.swap(output) // first, because the node reads the log level during its reload
+	d.current.Store(next)
+	ctx, cancel := context.WithTimeout(context.Background(), reloadTimeout)
 	defer cancel()
-	if err := r.node.Reload(ctx, next.Node); err != nil {
-		r.current.Store(old)
-		r.log.change(before)
-		output.closeBut(before)
-		x.closeBut(r.extras)
-		return nil, next.place(err)
+	if err := d.node.Reload(ctx, next.Node); err != nil {
+		d.current.Store(old)
+		d.log.swap(before)
+		output.closeExcept(before)
+		x.closeExcept(d.endpoints)
+		return nil, next.withSource(err)
 	}
-	r.become(next)
+	d.setSettings(next)
 	if next.memory != old.memory {
-		next.limitRuntime(r.log.Logger)
+		next.limitRuntime(d.log.Logger)
 	}
-	before.closeBut(output)
-	x.serve(r.extras, r.monitored, r.log.Logger)
-	if err := x.announce(r.extras, r.monitored, r.log.Logger); err != nil {
-		r.log.Error("Others will not find what has changed", "err", err)
+	before.closeExcept(output)
+	x.serve(d.endpoints, d.serverState, d.log.Logger)
+	if err := x.announce(d.endpoints, d.serverState, d.log.Logger); err != nil {
+		d.log.Error("Others will not find what has changed", "err", err)
 	}
-	r.extras.closeBut(x)
-	r.extras = x
+	d.endpoints.closeExcept(x)
+	d.endpoints = x
 
 	changes = config.Diff(old.Settings, next.Settings)
 	return append(changes, changedCertificates(old, next)...), nil
 }
 
-// gossipKeys returns the keys of gossip that the server was given, or that the cluster has changed them to.
-func (r *running) gossipKeys() [][]byte {
-	if keys := r.kept.Load(); keys != nil {
+// gossipKeys returns the current gossip keys, including changes made through the cluster.
+func (d *daemon) gossipKeys() [][]byte {
+	if keys := d.savedKeys.Load(); keys != nil {
 		return *keys
 	}
-	return r.settings().Node.Cluster.GossipKeys
+	return d.settings().Node.Cluster.GossipKeys
 }
 
-// keepKeys keeps the keys of gossip for the next start, if there is a file for them, and in any case for
-// the next reload.
-func (r *running) keepKeys(keys [][]byte) error {
-	r.kept.Store(&keys)
-	if file := r.settings().GossipKeyFile; file != "" {
+// saveKeys stores changed gossip keys for the next reload and, if there is a key file, for the next start.
+func (d *daemon) saveKeys(keys [][]byte) error {
+	d.savedKeys.Store(&keys)
+	if file := d.settings().GossipKeyFile; file != "" {
 		return writeKeys(file, keys)
 	}
 	return nil
@@ -147,17 +146,17 @@ func reloadCommand(std streams) *cli.Command {
 			"It does the same as signal HUP.",
 		Flags: a.flags(),
 		Action: func(c *cli.Context) error {
-			if err := exactly(c, 0); err != nil {
+			if err := exactArgs(c, 0); err != nil {
 				return err
 			}
-			var got reloadAnswer
+			var got reloadResponse
 			if err := a.call(c.Context, http.MethodPost, "/reload", nil, &got); err != nil {
 				return err
 			}
 			for _, change := range got.Changes {
 				fmt.Fprintln(a.out, change)
 			}
-			_, err := fmt.Fprintf(a.out, "Reloaded, %s changed\n", counted(len(got.Changes), "option"))
+			_, err := fmt.Fprintf(a.out, "Reloaded, %s changed\n", plural(len(got.Changes), "option"))
 			return err
 		},
 	}

@@ -17,7 +17,7 @@ import (
 	"shoal/node/certs/certtest"
 )
 
-// rewrite replaces the content of a file, all at once.
+// rewrite replaces the content of a file atomically.
 func rewrite(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
@@ -31,7 +31,7 @@ func rewrite(t *testing.T, path, text string) {
 func TestReload(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
-	path := configure(t, `http: "127.0.0.1:-1"
+	path := writeConfig(t, `http: "127.0.0.1:-1"
 		max_payload: 1KB
 		pid_file: "`+file("pid1")+`"
 		logfile: "`+file("log1")+`"
@@ -108,7 +108,7 @@ func TestReload(t *testing.T) {
 		t.Errorf("the greeting is %q", got)
 	}
 
-	// What cannot be had changes nothing, not even the log.
+	// A failed reload changes nothing, not even the log destination.
 	digest := varz.Digest
 	for text, want := range map[string]string{
 		"max_paylod: 1":                              path + `:1:1: unknown key "max_paylod", did you mean max_payload?`,
@@ -179,7 +179,7 @@ func TestReloadBySignal(t *testing.T) {
 	eventually(t, "the server reloads", func() bool { return strings.Contains(s.err.String(), "Reloaded server configuration") })
 }
 
-func TestReloadKeysOfGossip(t *testing.T) {
+func TestReloadGossipKeys(t *testing.T) {
 	generate := func() string {
 		_, stdout, _ := runCommand("", "keys", "generate")
 		return stdout
@@ -187,13 +187,13 @@ func TestReloadKeysOfGossip(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key")
 	rewrite(t, file, generate())
 	members := startMembers(t, 2, "--gossip_key", file)
-	before := members[1].order("keys", "list")
+	before := members[1].admin("keys", "list")
 	rewrite(t, file, generate())
-	if got := members[0].order("reload"); !strings.Contains(got, "cluster.gossip (keys) (changed)") {
+	if got := members[0].admin("reload"); !strings.Contains(got, "cluster.gossip (keys) (changed)") {
 		t.Errorf("reload says %q", got)
 	}
 	eventually(t, "both have the new key alone", func() bool {
-		list := members[1].order("keys", "list")
+		list := members[1].admin("keys", "list")
 		return list != before && strings.Count(list, "2 of 2") == 1 && strings.Count(list, "\n") == 2
 	})
 }
@@ -208,7 +208,7 @@ func TestReloadOfCertificates(t *testing.T) {
 	cert, key := filepath.Join(dir, "cert"), filepath.Join(dir, "key")
 	rewrite(t, cert, readFile(t, first.CertFile))
 	rewrite(t, key, readFile(t, first.KeyFile))
-	s := startServer(t, "-c", configure(t, `tls { cert_file: "`+cert+`", key_file: "`+key+`" }`))
+	s := startServer(t, "-c", writeConfig(t, `tls { cert_file: "`+cert+`", key_file: "`+key+`" }`))
 	name := func() string {
 		t.Helper()
 		nc, err := nats.Connect(s.url(), nats.RootCAs(a.CAFile))
@@ -249,12 +249,12 @@ func TestReloadOfAuthorities(t *testing.T) {
 	}
 	ca := filepath.Join(t.TempDir(), "ca")
 	rewrite(t, ca, readFile(t, a.CAFile))
-	s := startServer(t, "-c", configure(t, `tls { cert_file: "`+server.CertFile+`", key_file: "`+server.KeyFile+`", ca_file: "`+ca+`" }`))
-	if got := s.order("reload"); strings.Contains(got, "authorities") {
+	s := startServer(t, "-c", writeConfig(t, `tls { cert_file: "`+server.CertFile+`", key_file: "`+server.KeyFile+`", ca_file: "`+ca+`" }`))
+	if got := s.admin("reload"); strings.Contains(got, "authorities") {
 		t.Errorf("reload says %q, nothing has changed", got)
 	}
 	rewrite(t, ca, readFile(t, b.CAFile))
-	if got := s.order("reload"); !strings.Contains(got, "tls (authorities) (changed)") || strings.Contains(got, "certificates") {
+	if got := s.admin("reload"); !strings.Contains(got, "tls (authorities) (changed)") || strings.Contains(got, "certificates") {
 		t.Errorf("reload says %q", got)
 	}
 }
@@ -270,7 +270,7 @@ func TestWarningOfOutdatedCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := configure(t, `tls { cert_file: "`+old.CertFile+`", key_file: "`+old.KeyFile+`" }
+	path := writeConfig(t, `tls { cert_file: "`+old.CertFile+`", key_file: "`+old.KeyFile+`" }
 		cluster { port: -1, tls { cert_file: "`+early.CertFile+`", key_file: "`+early.KeyFile+`", ca_file: "`+a.CAFile+`" } }`)
 	status, _, stderr := runCommand("", "-t", "-c", path)
 	if status != 0 {
@@ -286,7 +286,7 @@ func TestWarningOfOutdatedCertificates(t *testing.T) {
 	}
 }
 
-// TestRenewedCertificate has a server tell of a certificate that is about to expire until another one is loaded.
+// TestRenewedCertificate checks that the expiry warning lasts until a new certificate is loaded.
 func TestRenewedCertificate(t *testing.T) {
 	a, _ := certificates(t)
 	issue := func(left time.Duration) certtest.Certificate {
@@ -297,7 +297,7 @@ func TestRenewedCertificate(t *testing.T) {
 		return c
 	}
 	c := issue(24 * time.Hour)
-	path := configure(t, `tls { cert_file: "`+c.CertFile+`", key_file: "`+c.KeyFile+`" }`)
+	path := writeConfig(t, `tls { cert_file: "`+c.CertFile+`", key_file: "`+c.KeyFile+`" }`)
 	if _, _, stderr := runCommand("", "-t", "-c", path); !strings.Contains(stderr, `tls: the certificate of "CN=server" expires on `) {
 		t.Errorf("-t says %q", stderr)
 	}
@@ -308,7 +308,7 @@ func TestRenewedCertificate(t *testing.T) {
 		if i == 1 {
 			issue(30 * 24 * time.Hour)
 		}
-		s.order("reload")
+		s.admin("reload")
 		eventually(t, fmt.Sprintf("after reload %d the log has %q", i, want), func() bool {
 			_, log, _ := strings.Cut(s.err.String(), "Server is ready")
 			return strings.Contains(log, want)
@@ -319,10 +319,10 @@ func TestRenewedCertificate(t *testing.T) {
 func TestReloadWithRoutesAndJoin(t *testing.T) {
 	a := startMember(t, "a", nil)
 	text := `cluster { name: x, host: "127.0.0.1", port: -1, gossip { profile: local }, %s }`
-	path := configure(t, fmt.Sprintf(text, "no_advertise: false"))
+	path := writeConfig(t, fmt.Sprintf(text, "no_advertise: false"))
 	b := startServer(t, "-c", path, "-n", "b", "-m", "-1")
 	rewrite(t, path, fmt.Sprintf(text, `join: [ "`+strings.TrimPrefix(a.urls.Cluster[0], "nats://")+`" ]`))
-	if got := b.order("reload"); !strings.Contains(got, "cluster.join = [127.0.0.1:") {
+	if got := b.admin("reload"); !strings.Contains(got, "cluster.join = [127.0.0.1:") {
 		t.Errorf("reload says %q", got)
 	}
 	eventually(t, "the servers find each other", func() bool { return len(b.routes()) == 1 })

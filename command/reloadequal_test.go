@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// fragments are parts of configurations. At most one of each list is in a file.
+// fragments returns lists of configuration snippets. A file uses at most one snippet from each list.
 func fragments() [][]string {
 	return [][]string{
 		{"max_payload: 2KB", "max_payload: 3KB"},
@@ -38,8 +38,8 @@ func fragments() [][]string {
 	}
 }
 
-// described returns what clients and tools see of a server.
-func described(t *testing.T, s *server) map[string]string {
+// observe returns the server's behavior as clients and tools see it.
+func observe(t *testing.T, s *server) map[string]string {
 	t.Helper()
 	seen := make(map[string]string)
 	var varz map[string]any
@@ -81,14 +81,14 @@ func described(t *testing.T, s *server) map[string]string {
 	return seen
 }
 
-// Whatever a server was before, after a reload it is as if it had been started so.
+// TestReloadEqualsRestart checks that a reloaded server behaves like a new server with the same file.
 func TestReloadEqualsRestart(t *testing.T) {
 	const rounds = 8
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	const always = "http: \"127.0.0.1:-1\"\n"
-	path := configure(t, always)
+	path := writeConfig(t, always)
 	reloaded := startServer(t, "-c", path)
 	for range rounds {
 		text := always
@@ -98,9 +98,9 @@ func TestReloadEqualsRestart(t *testing.T) {
 			}
 		}
 		rewrite(t, path, text)
-		reloaded.order("reload")
+		reloaded.admin("reload")
 		restarted := startServer(t, "-c", path)
-		got, want := described(t, reloaded), described(t, restarted)
+		got, want := observe(t, reloaded), observe(t, restarted)
 		for _, key := range slices.Sorted(maps.Keys(want)) {
 			if got[key] != want[key] {
 				t.Errorf("with\n%s\n%s is %q after a reload, and %q after a start", strings.TrimPrefix(text, always), key, got[key], want[key])

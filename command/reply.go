@@ -26,7 +26,7 @@ func replyCommand(std streams) *cli.Command {
 			&cli.BoolFlag{Category: category, Name: "echo", Usage: "send back what the request says", Destination: &echo},
 		}, c.flags()...),
 		Action: func(ctx *cli.Context) error {
-			if err := arguments(ctx, 1, 2); err != nil {
+			if err := checkArgs(ctx, 1, 2); err != nil {
 				return err
 			}
 			if echo == (ctx.NArg() == 2) {
@@ -37,7 +37,8 @@ func replyCommand(std streams) *cli.Command {
 	}
 }
 
-// reply answers requests until ctx ends: with the body in args, or with echo by their own.
+// reply answers requests until ctx ends. It sends the body that args selects or, with echo, the request
+// itself.
 func (c *client) reply(ctx context.Context, args cli.Args, queue string, echo bool) error {
 	subject := args.First()
 	if err := errors.Join(checkSubject(subject, true), checkQueue(queue)); err != nil {
@@ -65,7 +66,7 @@ func (c *client) reply(ctx context.Context, args cli.Args, queue string, echo bo
 	}
 	c.notice("Answering requests on %s at %s, ctrl-C ends", subject, redacted(nc.ConnectedUrl()))
 
-	screen := newScreen(c.out, false)
+	out := newPrinter(c.out, false)
 	answered := 0
 	for {
 		msg, err := sub.NextMsgWithContext(ctx)
@@ -73,7 +74,7 @@ func (c *client) reply(ctx context.Context, args cli.Args, queue string, echo bo
 			if ctx.Err() != nil {
 				break
 			}
-			return errors.Join(screen.flush(), c.subscriptionError(nc, subject, err))
+			return errors.Join(out.flush(), c.subscriptionError(nc, subject, err))
 		}
 		note := "no reply wanted"
 		if msg.Reply != "" {
@@ -88,15 +89,15 @@ func (c *client) reply(ctx context.Context, args cli.Args, queue string, echo bo
 			answered++
 			note = "answered"
 		}
-		screen.show(time.Now(), msg, msg.Subject, note)
-		if err := screen.flush(); err != nil {
+		out.show(time.Now(), msg, msg.Subject, note)
+		if err := out.flush(); err != nil {
 			return err
 		}
 	}
-	// The last answers may still be on their way.
+	// The last replies may still be buffered.
 	if err := nc.FlushTimeout(c.timeout); err != nil && !nc.IsReconnecting() {
 		return fmt.Errorf("the last answers may be lost: %w", natsError(err))
 	}
-	c.notice("%s answered", counted(answered, "request"))
+	c.notice("%s answered", plural(answered, "request"))
 	return nil
 }

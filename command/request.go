@@ -31,7 +31,7 @@ func requestCommand(std streams) *cli.Command {
 			&cli.BoolFlag{Category: category, Name: "raw", Usage: "write bare payloads, each with a newline", Destination: &raw},
 		}, c.flags()...),
 		Action: func(ctx *cli.Context) error {
-			if err := arguments(ctx, 1, 2); err != nil {
+			if err := checkArgs(ctx, 1, 2); err != nil {
 				return err
 			}
 			header, err := parseHeaders(headers.Value())
@@ -39,14 +39,14 @@ func requestCommand(std streams) *cli.Command {
 				return err
 			}
 			msg := &nats.Msg{Subject: ctx.Args().First(), Header: header}
-			return c.request(ctx.Context, ctx.Args(), msg, replies, newScreen(std.out, raw))
+			return c.request(ctx.Context, ctx.Args(), msg, replies, newPrinter(std.out, raw))
 		},
 	}
 }
 
-// request sends msg, whose body is still in args, and shows the replies: as many as are wanted, or
-// with 0 all that come in time.
-func (c *client) request(ctx context.Context, args cli.Args, msg *nats.Msg, wanted int, screen *screen) error {
+// request sends msg with the body that args selects and prints up to wanted replies. If wanted is 0, it
+// prints all replies until the timeout.
+func (c *client) request(ctx context.Context, args cli.Args, msg *nats.Msg, wanted int, out *printer) error {
 	if err := checkSubject(msg.Subject, false); err != nil {
 		return err
 	}
@@ -71,25 +71,25 @@ func (c *client) request(ctx context.Context, args cli.Args, msg *nats.Msg, want
 	}
 	timed, cancel := context.WithDeadline(ctx, asked.Add(c.timeout))
 	defer cancel()
-	for wanted == 0 || screen.n < wanted {
+	for wanted == 0 || out.n < wanted {
 		reply, err := inbox.NextMsgWithContext(timed)
 		if err != nil || isNoResponders(reply) {
-			return errors.Join(screen.flush(), c.requestEnd(ctx, nc, msg.Subject, wanted, screen.n, err))
+			return errors.Join(out.flush(), c.requestEnd(ctx, nc, msg.Subject, wanted, out.n, err))
 		}
-		screen.show(time.Now(), reply, "", "after "+rounded(time.Since(asked)))
-		if err := screen.flush(); err != nil {
+		out.show(time.Now(), reply, "", "after "+formatDuration(time.Since(asked)))
+		if err := out.flush(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// requestEnd explains why no more replies are waited for, which need not be an error.
+// requestEnd reports why the wait for replies ended. It returns nil for a normal end.
 func (c *client) requestEnd(ctx context.Context, nc *nats.Conn, subject string, wanted, got int, err error) error {
 	last := nc.LastError()
 	switch {
 	case ctx.Err() != nil, wanted == 0 && got > 0 && errors.Is(err, context.DeadlineExceeded):
-		c.notice("%s received", counted(got, "reply"))
+		c.notice("%s received", plural(got, "reply"))
 		return nil
 	case err == nil, errors.Is(err, nats.ErrNoResponders):
 		return fmt.Errorf("nobody answers requests on %s (no responders)", subject)
@@ -98,18 +98,18 @@ func (c *client) requestEnd(ctx context.Context, nc *nats.Conn, subject string, 
 	case !errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("the request to %s failed: %w", subject, natsError(err))
 	case got > 0:
-		return fmt.Errorf("%s of %d within %s", counted(got, "reply"), wanted, c.timeout)
+		return fmt.Errorf("%s of %d within %s", plural(got, "reply"), wanted, c.timeout)
 	}
 	return fmt.Errorf("no reply from %s within %s", subject, c.timeout)
 }
 
-// isNoResponders recognises the server's own answer to a request that nobody subscribes to.
+// isNoResponders reports whether msg is the server's status for a request without subscribers.
 func isNoResponders(msg *nats.Msg) bool {
 	return len(msg.Data) == 0 && msg.Header.Get("Status") == "503"
 }
 
-// rounded writes a duration with three digits or so.
-func rounded(d time.Duration) string {
+// formatDuration formats d with about three significant digits.
+func formatDuration(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:
 		return d.Round(time.Microsecond).String()

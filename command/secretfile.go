@@ -12,10 +12,10 @@ import (
 	"syscall"
 )
 
-// readSecretFile returns the secret that a file consists of. whose says what the secret is, as in "the password of
-// the cluster".
-func readSecretFile(path, whose string, log *slog.Logger) (string, error) {
-	content, err := readPrivate(path, whose, log)
+// readSecretFile returns the secret in a file, without trailing newlines. label names the secret in warnings,
+// as in "the cluster password".
+func readSecretFile(path, label string, log *slog.Logger) (string, error) {
+	content, err := readPrivate(path, label, log)
 	if err != nil {
 		return "", err
 	}
@@ -26,47 +26,47 @@ func readSecretFile(path, whose string, log *slog.Logger) (string, error) {
 	return secret, nil
 }
 
-// readPrivate returns the content of a file with secrets, and warns if others may read or change it. It refuses a
-// file that somebody else has put where everybody may put one.
-func readPrivate(path, whose string, log *slog.Logger) (string, error) {
+// readPrivate returns the content of a secret file and warns if other users can read or change it. It rejects
+// another user's file in a world-writable directory.
+func readPrivate(path, label string, log *slog.Logger) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return "", fmt.Errorf("cannot read %s: %w", path, reason(err))
+		return "", fmt.Errorf("cannot read %s: %w", path, cause(err))
 	}
 	defer file.Close()
 	info, err := file.Stat()
 	if err != nil {
-		return "", fmt.Errorf("cannot read %s: %w", path, reason(err))
+		return "", fmt.Errorf("cannot read %s: %w", path, cause(err))
 	}
 	if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != 0 && owner != os.Geteuid() {
 		if dir, err := os.Stat(filepath.Dir(path)); err == nil && dir.Mode().Perm()&0o002 != 0 {
 			return "", fmt.Errorf("%s belongs to user %d, and everybody may put files there: remove it, or take another directory", path, owner)
 		}
-		log.Warn("Another user knows and may change "+whose+", change the owner of the file", "file", path, "user", owner)
+		log.Warn("Another user knows and may change "+label+", change the owner of the file", "file", path, "user", owner)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		log.Warn("Everybody on this machine may read "+whose+", change the mode of the file", "file", path)
+		log.Warn("Everybody on this machine may read "+label+", change the mode of the file", "file", path)
 	}
 	content, err := io.ReadAll(file)
 	if err != nil {
-		return "", fmt.Errorf("cannot read %s: %w", path, reason(err))
+		return "", fmt.Errorf("cannot read %s: %w", path, cause(err))
 	}
 	return string(content), nil
 }
 
-// makeSecretFile writes a secret to a new file that only this user may read. It reports false if there is a file
-// already, which stays as it is. Whoever reads the file finds all of the secret, also while it is made.
-func makeSecretFile(path, secret string) (made bool, err error) {
+// createSecretFile atomically creates a file with a secret that only this user can read. If the file exists,
+// it leaves it unchanged and reports false.
+func createSecretFile(path, secret string) (made bool, err error) {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return false, nil // what is wrong with it is told when it is read
+		return false, nil // reading the file reports any error
 	}
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return false, fmt.Errorf("cannot make %s: %w", dir, reason(err))
+		return false, fmt.Errorf("cannot make %s: %w", dir, cause(err))
 	}
 	file, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*") // with mode 0600
 	if err != nil {
-		return false, fmt.Errorf("cannot write to %s: %w", dir, reason(err))
+		return false, fmt.Errorf("cannot write to %s: %w", dir, cause(err))
 	}
 	defer os.Remove(file.Name())
 	_, err = fmt.Fprintln(file, secret)
@@ -80,7 +80,7 @@ func makeSecretFile(path, secret string) (made bool, err error) {
 	case errors.Is(err, fs.ErrExist):
 		return false, nil
 	case err != nil:
-		return false, fmt.Errorf("cannot write %s: %w", path, reason(err))
+		return false, fmt.Errorf("cannot write %s: %w", path, cause(err))
 	}
 	return true, nil
 }

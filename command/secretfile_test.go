@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestMakeSecretFile has many make the same file at once, who all have to find the same secret in it.
-func TestMakeSecretFile(t *testing.T) {
+// TestCreateSecretFile creates the same file from many goroutines. All of them must read the same secret.
+func TestCreateSecretFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a", "b", "pass")
 	log := slog.New(slog.DiscardHandler)
 	const servers = 16
@@ -22,7 +22,7 @@ func TestMakeSecretFile(t *testing.T) {
 	for i := range servers {
 		wg.Go(func() {
 			var err error
-			if made[i], err = makeSecretFile(path, fmt.Sprint("secret ", i)); err != nil {
+			if made[i], err = createSecretFile(path, fmt.Sprint("secret ", i)); err != nil {
 				t.Error(err)
 			}
 			if secrets[i], err = readSecretFile(path, "it", log); err != nil {
@@ -83,8 +83,8 @@ func TestReadSecretFile(t *testing.T) {
 	}
 }
 
-// TestSecretFileOfOthers has root read files that somebody else may have put there first.
-func TestSecretFileOfOthers(t *testing.T) {
+// TestSecretFileOfOtherUser reads, as root, files that another user may have planted.
+func TestSecretFileOfOtherUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can make files of others")
 	}
@@ -92,7 +92,7 @@ func TestSecretFileOfOthers(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		owner         int
-		mode          os.FileMode // of the directory
+		mode          os.FileMode // directory mode
 		refused, warn bool
 	}{
 		{"of root", 0, 0o777 | os.ModeSticky, false, false},

@@ -7,17 +7,17 @@ import (
 	"shoal/node/config"
 )
 
-// takeSecrets returns a copy of the process arguments, and blanks the secrets in the originals.
-// Everybody on a machine may list the arguments of every process; on Unix, the strings of os.Args
-// are that very memory, so that overwriting them changes what ps and /proc show.
-func takeSecrets(args []string) []string {
+// hideSecrets returns a copy of the process arguments and overwrites the secrets in the originals. Any user
+// can list the arguments of any process. On Unix, the strings of os.Args point to the memory that ps and
+// /proc show.
+func hideSecrets(args []string) []string {
 	taken := make([]string, len(args))
 	for i, arg := range args {
 		taken[i] = strings.Clone(arg)
 	}
 	for _, arg := range args {
 		for _, token := range config.Invitations(arg) {
-			blank(token) // whatever it was meant for
+			blank(token) // in any argument, even a wrong one
 		}
 	}
 	for i := 1; i < len(args); i++ {
@@ -37,7 +37,7 @@ func takeSecrets(args []string) []string {
 			blank(value)
 		case "gossip_key":
 			if _, err := parseKey(value); err == nil {
-				blank(value) // should have been the name of a file
+				blank(value) // a key passed by mistake instead of a file name
 			}
 		case "invite":
 			if config.IsInvitation(value) {
@@ -48,13 +48,13 @@ func takeSecrets(args []string) []string {
 				blankUserInfo(url)
 			}
 		case "cluster", "cluster_listen":
-			blankUserInfo(value) // one URL, whose password may have a comma
+			blankUserInfo(value) // a single URL; its password may contain a comma
 		}
 	}
 	return taken
 }
 
-// blankUserInfo blanks what stands between :// and @ in a URL.
+// blankUserInfo overwrites the credentials in a URL.
 func blankUserInfo(url string) {
 	_, rest, ok := strings.Cut(url, "://")
 	if !ok {
@@ -65,8 +65,8 @@ func blankUserInfo(url string) {
 	}
 }
 
-// blank overwrites the bytes of a string in place. That is legal only because the string belongs
-// to the process arguments, which nothing else has a reason to read again.
+// blank overwrites the bytes of s in place. This is safe only for the process arguments, which the program
+// does not read again.
 func blank(s string) {
 	if s == "" {
 		return

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-func TestTakeSecrets(t *testing.T) {
-	token := invited.token()
+func TestHideInArgs(t *testing.T) {
+	token := testInvitation.token()
 	blanked := strings.Repeat("x", len(token))
 	for _, tt := range []struct{ args, left string }{
 		{"shoal", "shoal"},
@@ -36,9 +36,9 @@ func TestTakeSecrets(t *testing.T) {
 		{"shoal pub a nats://" + token + ":6222/" + token, "shoal pub a nats://" + blanked + ":6222/" + blanked},
 		{"shoal --join shoal1-eu-west-1a.example", "shoal --join shoal1-eu-west-1a.example"},
 	} {
-		// Strings of their own, since they get overwritten.
+		// Copy the strings, because they are overwritten.
 		args := strings.Fields(string([]byte(tt.args)))
-		taken := takeSecrets(args)
+		taken := hideSecrets(args)
 		if !slices.Equal(taken, strings.Fields(tt.args)) {
 			t.Errorf("%s was taken as %v", tt.args, taken)
 		}

@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-// signalCommands are the words of --signal.
+// signalCommands maps the commands of --signal to signals.
 func signalCommands() map[string]syscall.Signal {
 	return map[string]syscall.Signal{
 		"stop":   syscall.SIGKILL,
@@ -25,7 +25,7 @@ func signalCommands() map[string]syscall.Signal {
 	}
 }
 
-// sendSignal does what --signal asks for: COMMAND, COMMAND=PID or COMMAND=PIDFILE.
+// sendSignal executes --signal. request is COMMAND, COMMAND=PID or COMMAND=PIDFILE.
 func sendSignal(request string) error {
 	command, target, targeted := strings.Cut(request, "=")
 	commands := signalCommands()
@@ -37,7 +37,7 @@ func sendSignal(request string) error {
 	var pid int
 	var err error
 	if targeted {
-		pid, err = namedProcess(target)
+		pid, err = resolvePID(target)
 	} else {
 		pid, err = onlyServer()
 	}
@@ -55,10 +55,10 @@ func sendSignal(request string) error {
 	return nil
 }
 
-// namedProcess returns the process that target, a number or a pid file, names.
-func namedProcess(target string) (int, error) {
+// resolvePID returns the process ID for target, which is a number or a pid file.
+func resolvePID(target string) (int, error) {
 	if pid, err := strconv.Atoi(target); err == nil {
-		// Zero and negative numbers would address whole groups of processes.
+		// Zero and negative numbers would address process groups.
 		if pid < 1 {
 			return 0, fmt.Errorf("%d is not a process number", pid)
 		}
@@ -66,13 +66,13 @@ func namedProcess(target string) (int, error) {
 	}
 	content, err := os.ReadFile(target)
 	if err != nil {
-		return 0, fmt.Errorf("%s is neither a process number nor a pid file that can be read: %w", shown(target), reason(err))
+		return 0, fmt.Errorf("%s is neither a process number nor a pid file that can be read: %w", quote(target), cause(err))
 	}
 	pid, err := strconv.Atoi(string(bytes.TrimSpace(content)))
 	if err != nil || pid < 1 {
 		return 0, fmt.Errorf("%s does not contain a process number", target)
 	}
-	// A server that was killed leaves its pid file, and the number may be another program's by now.
+	// A killed server leaves its pid file behind, and another program may have reused the ID.
 	if name, err := executable(pid); err == nil && name != ownName() {
 		return 0, fmt.Errorf("%s names process %d, which is %s; remove the file if it is a leftover", target, pid, name)
 	}
@@ -122,8 +122,8 @@ func ownName() string {
 	return filepath.Base(os.Args[0])
 }
 
-// isServer tells a server from the other things that the same executable does. A server's first
-// argument is a flag, if it has any.
+// isServer reports whether a shoal process is a server rather than another command. A server has no arguments
+// or starts with a flag.
 func isServer(pid int) bool {
 	cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil {

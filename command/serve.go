@@ -19,14 +19,14 @@ import (
 	"shoal/node/system"
 )
 
-// shutdownTime is how long clients may take to read what waits for them when the server ends. It is
-// short: who stops a server, or the service manager that does, counts on it.
-const shutdownTime = 3 * time.Second
+// shutdownTimeout limits the time for clients to read their pending messages at shutdown. It is short because
+// operators and service managers expect a quick stop.
+const shutdownTimeout = 3 * time.Second
 
-// tooSlow is what the log says if that is not enough.
-const tooSlow = "Some clients or peers were too slow to take what was waiting for them"
+// shutdownTimeoutWarning is logged when shutdownTimeout expires.
+const shutdownTimeoutWarning = "Some clients or peers were too slow to take what was waiting for them"
 
-// start runs the server that args ask for until a signal ends it, or does what else they want.
+// start runs the server until it is stopped. With -t it only validates the settings.
 func start(ctx context.Context, s *settings, args []string, std streams) error {
 	path, ignore, test := s.configFile, s.ignoreUnsupported, s.test
 	piped, err := s.pipedInvitation(std.in)
@@ -57,44 +57,44 @@ func start(ctx context.Context, s *settings, args []string, std streams) error {
 		return err
 	}
 	if _, err := node.New(s.Node); err != nil {
-		return s.place(err)
+		return s.withSource(err)
 	}
-	for _, w := range s.outdated(time.Now()) {
+	for _, w := range s.certificateWarnings(time.Now()) {
 		fmt.Fprintf(std.err, "shoal: %s\n", w)
 	}
 	_, err = fmt.Fprintf(std.out, "shoal: configuration file %s is valid (%s)\n", path, s.Digest)
 	return err
 }
 
-// prepare makes what the node needs out of the settings and the files that they name.
+// prepare validates the settings, loads the files that they name and completes the node's options.
 func (s *settings) prepare(log *slog.Logger) (err error) {
 	if err := s.checkLog(); err != nil {
 		return err
 	}
-	s.fitMachine()
+	s.applyMachineLimits()
 	if s.Node.Authenticator, err = s.authenticator(); err != nil {
 		return err
 	}
-	if s.Node.Authenticator, err = s.systemUser.beside(s.Node.Authenticator, s.Node.SystemAccount, log); err != nil {
+	if s.Node.Authenticator, err = s.systemUser.addTo(s.Node.Authenticator, s.Node.SystemAccount, log); err != nil {
 		return err
 	}
 	if err := s.prepareCluster(log); err != nil {
-		return s.place(err)
+		return s.withSource(err)
 	}
 	if err := s.checkListeners(); err != nil {
-		return s.place(err)
+		return s.withSource(err)
 	}
 	if s.Node.TLS, err = tlsOptions(s.TLS, certs.Load); err != nil {
 		return s.tlsError(err)
 	}
 	if s.Node.Cluster.TLS, err = tlsOptions(s.ClusterTLS, certs.LoadMutual); err != nil {
-		return s.place(fmt.Errorf("cluster.tls: %w", err))
+		return s.withSource(fmt.Errorf("cluster.tls: %w", err))
 	}
 	if err := s.prepareWebSocket(); err != nil {
 		return err
 	}
 	if err := checkOrigins(s.HTTPOrigins); err != nil {
-		return s.place(err)
+		return s.withSource(err)
 	}
 	if s.Node.AuthTimeout == 0 {
 		s.Node.AuthTimeout = node.DefaultAuthTimeout
@@ -105,7 +105,7 @@ func (s *settings) prepare(log *slog.Logger) (err error) {
 	return nil
 }
 
-// tlsOptions returns what the files of TLS are to the node, nil if there are none.
+// tlsOptions loads TLS files into node options. It returns nil if files is nil.
 func tlsOptions(files *certs.Files, load func(certs.Files) (*certs.Source, error)) (*node.TLSOptions, error) {
 	if files == nil {
 		return nil, nil
@@ -117,27 +117,27 @@ func tlsOptions(files *certs.Files, load func(certs.Files) (*certs.Source, error
 	return node.NewTLSOptions(source), nil
 }
 
-// serve runs the server until a signal ends it. A reload reads the settings again.
+// serve runs the server until it is stopped. A reload calls read for the new settings.
 func serve(ctx context.Context, s *settings, warnings []config.Warning, read readFunc, stderr io.Writer) (err error) {
 	log, err := openLog(s, stderr)
 	if err != nil {
 		return err
 	}
 	defer log.close()
-	if !log.onStandardError() {
-		// Standard error gets the reason from run; the log would never know.
+	if !log.isStderr() {
+		// run prints a fatal error only to standard error, so log it too.
 		defer func() {
 			if err != nil {
 				log.Log(ctx, node.LevelFatal, err.Error())
 			}
 		}()
 	}
-	// From here on no signal may catch the server with half of its files written.
+	// Catch signals from here on, so that none leaves half-written files behind.
 	signals := make(chan os.Signal, 8)
-	// QUIT is not among them: it keeps showing all goroutines, as in every Go program.
+	// SIGQUIT keeps Go's default behavior, a goroutine dump.
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
 	defer signal.Stop(signals)
-	// A Go program dies by default when it logs to a pipe that nobody reads any more.
+	// By default, a Go program dies when it logs to a closed pipe.
 	signal.Ignore(syscall.SIGPIPE)
 
 	for _, w := range warnings {
@@ -147,72 +147,72 @@ func serve(ctx context.Context, s *settings, warnings []config.Warning, read rea
 	if err := s.prepare(log.Logger); err != nil {
 		return err
 	}
-	r := &running{
-		monitored: &monitored{},
-		signals:   signals,
-		ordered:   make(chan bool, 1),
-		reloads:   make(chan chan<- reloaded),
-		read:      read,
-		log:       log,
-		manager:   newNotifier(log.Logger),
+	d := &daemon{
+		serverState:   &serverState{},
+		signals:       signals,
+		leaveRequests: make(chan bool, 1),
+		reloads:       make(chan chan<- reloadResult),
+		read:          read,
+		log:           log,
+		notifier:      newNotifier(log.Logger),
 	}
-	r.become(s)
-	s.Node.Leave, s.Node.Cluster.KeepGossipKeys = r.order, r.keepKeys
+	d.setSettings(s)
+	s.Node.Leave, s.Node.Cluster.KeepGossipKeys = d.requestLeave, d.saveKeys
 	n, err := node.New(s.Node)
 	if err != nil {
-		return s.place(err)
+		return s.withSource(err)
 	}
-	r.node = n
-	r.documents = monitor.New(r.monitored)
-	system.New(n, r.documents, func(ctx context.Context) error {
-		_, err := r.askReload(ctx)
+	d.node = n
+	d.monitor = monitor.New(d.serverState)
+	system.New(n, d.monitor, func(ctx context.Context) error {
+		_, err := d.requestReload(ctx)
 		return err
 	}, log.Logger)
 
 	if err := openStateDir(s.Node.Cluster.StateDir); err != nil {
 		return err
 	}
-	x, err := openExtras(s, n)
+	x, err := openEndpoints(s, n)
 	if err != nil {
 		return err
 	}
-	r.extras = x
-	defer func() { r.extras.close() }()
+	d.endpoints = x
+	defer func() { d.endpoints.close() }()
 
-	orders := &admin{monitored: r.monitored, log: log.Logger, leave: r.order, reload: r.askReload, gossipKeys: r.gossipKeys}
-	x.serve(&extras{}, r.monitored, log.Logger)
-	living, stop := context.WithCancel(ctx)
+	api := &admin{serverState: d.serverState, log: log.Logger, leave: d.requestLeave, reload: d.requestReload, gossipKeys: d.gossipKeys}
+	x.serve(&endpoints{}, d.serverState, log.Logger)
+	nodeCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	r.manager.starting(s.Node.Cluster.ReadyTimeout)
-	stopped, err := r.start(living, stop)
+	d.notifier.starting(s.Node.Cluster.ReadyTimeout)
+	stopped, err := d.start(nodeCtx, stop)
 	if err != nil {
-		return s.place(startError(err, &s.Node))
+		return s.withSource(startError(err, &s.Node))
 	}
 	if err := n.Err(); err != nil {
-		return s.place(err)
+		return s.withSource(err)
 	}
 	if !stopped {
 		s.limitRuntime(log.Logger)
-		r.phase.Store(phaseServing)
-		if err = r.announce(orders.handler()); err == nil {
-			r.manager.ready()
-			defer r.manager.watch(n.Alive)()
-			r.waitForEnd()
+		d.phase.Store(phaseServing)
+		if err = d.announce(api.handler()); err == nil {
+			d.notifier.ready()
+			defer d.notifier.watch(n.Alive)()
+			d.loop()
 		}
 	}
 
 	log.Info("Initiating Shutdown...")
-	r.phase.Store(phaseStopping)
-	r.manager.stopping("Shutting down", shutdownTime)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTime)
+	d.phase.Store(phaseStopping)
+	d.notifier.stopping("Shutting down", shutdownTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	if n.Shutdown(ctx) != nil {
-		log.Warn(tooSlow)
+		log.Warn(shutdownTimeoutWarning)
 	}
-	r.leaving.Wait() // it may have something to say of how it ended
+	d.leaving.Wait() // let the lame duck goroutine log its result
 	log.Info("Server Exiting..")
 	if err == nil && n.Err() != nil {
-		err = r.settings().place(n.Err()) // the node has stopped by itself
+		err = d.settings().withSource(n.Err()) // the node has stopped by itself
 	}
 	return err
 }

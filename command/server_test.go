@@ -23,8 +23,8 @@ import (
 // server is a running `shoal` on free ports of the loopback interface.
 type server struct {
 	*process
-	dir   string // of the ports file
-	ports string // the ports file
+	dir   string // directory of the ports file
+	ports string // path of the ports file
 	urls  portURLs
 }
 
@@ -34,7 +34,7 @@ func startServer(t *testing.T, args ...string) *server {
 	return startServerBy(t, exec.Command(binary), args...)
 }
 
-// startServerBy is startServer for a command that becomes a shoal.
+// startServerBy is like startServer, but runs cmd, which must exec shoal.
 func startServerBy(t *testing.T, cmd *exec.Cmd, args ...string) *server {
 	t.Helper()
 	if !slices.Contains(args, "-c") {
@@ -43,7 +43,7 @@ func startServerBy(t *testing.T, cmd *exec.Cmd, args ...string) *server {
 	return startPlainServer(t, cmd, args...)
 }
 
-// startPlainServer starts a server that has the dashboard of every server, if its port is free.
+// startPlainServer starts a server without switching off the default dashboard.
 func startPlainServer(t *testing.T, cmd *exec.Cmd, args ...string) *server {
 	t.Helper()
 	dir := t.TempDir()
@@ -69,12 +69,12 @@ func (s *server) url() string { return s.urls.NATS[0] }
 // greeting returns the first line that a client gets.
 func greeting(t *testing.T, url string) string {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(url, "nats://"), patience)
+	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(url, "nats://"), testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	line, err := bufio.NewReader(conn).ReadString('\n')
@@ -175,7 +175,7 @@ func TestServerLogsFatalErrorToItsLog(t *testing.T) {
 	if text := readFile(t, log); !strings.Contains(text, "[FTL] --port: "+port+" is in use") || strings.Count(text, "\n") != 1 {
 		t.Errorf("the log has %q", text)
 	}
-	// It may belong to the server that holds the port.
+	// The pid file may belong to the server that holds the port.
 	if got := readFile(t, pid); got != "4711" {
 		t.Errorf("the pid file of another server now has %q", got)
 	}
@@ -223,10 +223,10 @@ func TestServerSurvivesBrokenStderr(t *testing.T) {
 	}
 }
 
-// fetch returns what a monitoring page answers.
+// fetch returns the status and body of a monitoring page.
 func fetch(t *testing.T, url string) (status int, body string) {
 	t.Helper()
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: testTimeout}
 	defer client.CloseIdleConnections()
 	response, err := client.Get(url)
 	if err != nil {
@@ -309,7 +309,7 @@ func TestServerHidesSecrets(t *testing.T) {
 	if !strings.Contains(cmdline, "\x00--user\x00xxxxx\x00--pass=xxxxxxxxxxx\x00-m\x00-1\x00") {
 		t.Errorf("more than the secrets is gone: %q", cmdline)
 	}
-	// The server itself still knows them.
+	// The server still knows the credentials.
 	at := strings.Replace(s.url(), "//", "//alice:s3cret-pass@", 1)
 	if status, _, stderr := runCommand("", "pub", "a", "b", "-s", at); status != 0 {
 		t.Errorf("the right password is refused: %s", stderr)
@@ -362,7 +362,7 @@ func TestSignalCommand(t *testing.T) {
 	if p := signal("term"); p.status != 1 || !strings.HasSuffix(p.err.String(), "server is running\n") {
 		t.Errorf("status %d, %q", p.status, p.err.String())
 	}
-	// A left-over pid file whose number is somebody else's by now: this test's.
+	// A stale pid file whose ID now belongs to another process, this test.
 	if err := os.WriteFile(pidFile, []byte(strconv.Itoa(os.Getpid())), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -16,18 +16,18 @@ import (
 	"shoal/node/config"
 )
 
-// settings are what a file and the command line say about the server.
+// settings holds the server's configuration from the file and the command line.
 type settings struct {
 	*config.Settings
-	login login
-	both  bool // -DV or -DVV
-	tls   tlsFlags
-	web   node.WebSocketOptions // what a file and the flags say
-	// systemUser is admitted besides everybody else.
+	login         login
+	debugAndTrace bool // -DV or -DVV
+	tls           tlsFlags
+	web           node.WebSocketOptions // merged from the file and the flags
+	// systemUser is accepted in addition to the configured users.
 	systemUser systemUser
-	invite     string // as --invite has it
-	memory     memory // that the server may take
-	fitsBudget bool   // pending_budget depends on that
+	invite     string      // value of --invite
+	memory     memoryLimit // memory available to the server
+	autoBudget bool        // pending_budget is derived from memory
 
 	configFile        string
 	ignoreUnsupported bool
@@ -37,13 +37,14 @@ type settings struct {
 
 func newSettings() *settings {
 	s := config.Default()
-	// A file without a port for monitoring wants none, and another server on the machine may have 8222.
+	// The default dashboard applies only without a configuration file. It is optional, because another server
+	// may use port 8222.
 	s.Monitor = config.Monitor{Host: "127.0.0.1", Port: 8222, Optional: true}
 	return &settings{Settings: s}
 }
 
-// readSettings returns what the file at path, if it is not empty, and the flags in args say. Flags count more,
-// and have been read without error before.
+// readSettings reads the file at path, unless path is empty, and applies the flags in args on top. The caller
+// has already validated args.
 func readSettings(path string, ignoreUnsupported bool, args []string) (*settings, []config.Warning, error) {
 	s := newSettings()
 	var warnings []config.Warning
@@ -71,13 +72,13 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 		warnings = append(warnings, config.Warning{Position: config.Position{File: path},
 			Text: "--cluster names no user, so the password in cluster { authorization } does not count, and everybody may join"})
 	}
-	missing, err := missingFeatures(set, ignoreUnsupported)
+	missing, err := checkUnsupported(set, ignoreUnsupported)
 	if err != nil {
 		return nil, nil, err
 	}
 	warnings = append(warnings, missing...)
 	set.Visit(func(f *flag.Flag) { s.Forget(f.Name) })
-	s.settle()
+	s.applyFlags()
 	at, _ := s.Where("allow_non_tls")
 	switch f := s.TLS; {
 	case !s.AllowPlain:
@@ -90,22 +91,22 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 	return s, warnings, nil
 }
 
-// settle has the fields of Settings be what flags of another form ask for.
-func (s *settings) settle() {
-	if s.both {
+// applyFlags applies the flags that do not write directly to a field of Settings.
+func (s *settings) applyFlags() {
+	if s.debugAndTrace {
 		s.Log.Debug, s.Log.Trace = true, true
 	}
 	if s.login != (login{}) {
 		s.Auth.User, s.Auth.Password, s.Auth.Token = s.login.User, s.login.Password, s.login.Token
 	}
-	s.settleTLS()
-	s.settleWebSocket()
+	s.applyTLSFlags()
+	s.applyWebSocketFlags()
 }
 
-// monitorHost is where the server listens for monitoring.
+// monitorHost returns the listen host for monitoring.
 func (s *settings) monitorHost() string { return cmp.Or(s.Monitor.Host, s.Node.Host) }
 
-// The categories of --help, in the order of flags.
+// Flag categories, in the order of the help page.
 const (
 	categoryServer  = "Server"
 	categoryCluster = "Cluster"
@@ -121,7 +122,7 @@ const (
 func (s *settings) flags() []cli.Flag {
 	number := func(n *int, min, max int) cli.Generic { return numberValue{number: n, min: min, max: max} }
 	size := func(n *int) cli.Generic { return sizeValue{n, math.MaxInt32} }
-	// The environment may be meant for the client commands, so a file that has users counts more.
+	// Credentials in the file override the environment, which may be meant for the client commands.
 	environment := func(name string) []string {
 		if s.HasAuth() {
 			return nil
@@ -194,7 +195,7 @@ func (s *settings) flags() []cli.Flag {
 			Usage: "`TOKEN` that clients must give, or its hash", Destination: &s.login.Token},
 		&cli.GenericFlag{Category: categoryAuth, Name: "auth_timeout",
 			Usage: "`TIME` that a client has to log in", DefaultText: node.DefaultAuthTimeout.String(), Value: durationValue{&o.AuthTimeout}},
-	}, s.systemUser.flags(), s.tlsFlags(), s.webSocketFlags(), missingFlags(), []cli.Flag{
+	}, s.systemUser.flags(), s.tlsFlags(), s.webSocketFlags(), unsupportedFlags(), []cli.Flag{
 		&cli.StringFlag{Category: categoryLogging, Name: "log", Aliases: []string{"l"},
 			Usage: "append to this `FILE`", DefaultText: "standard error", Value: s.Log.File, Destination: &s.Log.File},
 		&cli.GenericFlag{Category: categoryLogging, Name: "log_size_limit",
@@ -214,7 +215,7 @@ func (s *settings) flags() []cli.Flag {
 		&cli.BoolFlag{Category: categoryLogging, Name: "trace", Aliases: []string{"V", "VV"},
 			Usage: "log the protocol, line by line", Value: s.Log.Trace, Destination: &s.Log.Trace},
 		&cli.BoolFlag{Category: categoryLogging, Name: "DV", Aliases: []string{"DVV"},
-			Usage: "both of these", Destination: &s.both},
+			Usage: "both of these", Destination: &s.debugAndTrace},
 		&cli.GenericFlag{Category: categoryLogging, Name: "max_traced_msg_len",
 			Usage: "bytes of a message that -V shows, `N`", DefaultText: "all",
 			Value: number(&o.MaxTracedPayload, 0, math.MaxInt32)},
@@ -235,11 +236,11 @@ func (s *settings) flags() []cli.Flag {
 	})
 }
 
-// login is what the flags say about who may connect. It takes the place of the only user or token that a
-// file has.
+// login holds the client credentials from the flags. They replace the single user or token in the
+// configuration file.
 type login struct{ User, Password, Token string }
 
-// authenticator returns what decides who may connect, nil if that is everybody.
+// authenticator returns the client authenticator, or nil if authentication is off.
 func (s *settings) authenticator() (node.Authenticator, error) {
 	switch a := s.login; {
 	case !s.HasAuth():
@@ -263,9 +264,9 @@ func (s *settings) authenticator() (node.Authenticator, error) {
 	return auth.New(s.Auth)
 }
 
-// place writes in front of an error where the option that it begins with comes from: the place in the file,
-// or the flag.
-func (s *settings) place(err error) error {
+// withSource rewrites an error that starts with an option name to show where the option was set: a file
+// position or a flag.
+func (s *settings) withSource(err error) error {
 	name, text, ok := strings.Cut(err.Error(), ": ")
 	if web, ok := strings.CutPrefix(name, "websocket "); ok {
 		if _, found := s.Where(name); !found {

@@ -26,7 +26,7 @@ func parseSettings(t *testing.T, args string) *settings {
 	if err := app.Run(append([]string{"shoal"}, strings.Fields(args)...)); err != nil {
 		t.Fatalf("%s: %v", args, err)
 	}
-	s.settle()
+	s.applyFlags()
 	return s
 }
 
@@ -69,8 +69,8 @@ func TestFlags(t *testing.T) {
 		{"-D", func(s *settings) { s.Log.Debug = true }},
 		{"-V", func(s *settings) { s.Log.Trace = true }},
 		{"-VV", func(s *settings) { s.Log.Trace = true }},
-		{"-DV", func(s *settings) { s.both, s.Log.Debug, s.Log.Trace = true, true, true }},
-		{"-DVV", func(s *settings) { s.both, s.Log.Debug, s.Log.Trace = true, true, true }},
+		{"-DV", func(s *settings) { s.debugAndTrace, s.Log.Debug, s.Log.Trace = true, true, true }},
+		{"-DVV", func(s *settings) { s.debugAndTrace, s.Log.Debug, s.Log.Trace = true, true, true }},
 		{"--debug --trace", func(s *settings) { s.Log.Debug, s.Log.Trace = true, true }},
 		{"--max_traced_msg_len 10", func(s *settings) { s.Node.MaxTracedPayload = 10 }},
 		{"--user u --pass p --auth_timeout 5", func(s *settings) {
@@ -173,8 +173,8 @@ func TestAuthenticatorIsNilWithoutFlags(t *testing.T) {
 	}
 }
 
-// The library hands the value of one alias to the others as text.
-func TestValuesReadWhatTheyWrite(t *testing.T) {
+// Package cli copies a value between a flag's aliases as text.
+func TestValuesRoundTrip(t *testing.T) {
 	for _, n := range []int{1, 1000, 1023, 1 << 10, 1536, 1 << 20, 1<<20 + 1, 1 << 30, 3 << 30} {
 		var got int
 		if err := (sizeValue{&got, 1 << 40}).Set(sizeValue{&n, 0}.String()); err != nil || got != n {
@@ -235,7 +235,7 @@ func TestSystemUser(t *testing.T) {
 	} {
 		t.Setenv(systemPasswordVariable, tt.variable)
 		s := parseSettings(t, tt.args)
-		s.settle()
+		s.applyFlags()
 		err := s.prepare(slog.New(slog.DiscardHandler))
 		if got := fmt.Sprint(err); got != tt.want && (tt.want != "" || err != nil) {
 			t.Errorf("%s: got %v, want %q", tt.args, err, tt.want)

@@ -30,16 +30,16 @@ func subCommand(std streams) *cli.Command {
 			&cli.BoolFlag{Category: category, Name: "raw", Usage: "write bare payloads, each with a newline", Destination: &raw},
 		}, c.flags()...),
 		Action: func(ctx *cli.Context) error {
-			if err := arguments(ctx, 1, 1); err != nil {
+			if err := checkArgs(ctx, 1, 1); err != nil {
 				return err
 			}
-			return c.sub(ctx.Context, ctx.Args().First(), queue, count, newScreen(std.out, raw))
+			return c.sub(ctx.Context, ctx.Args().First(), queue, count, newPrinter(std.out, raw))
 		},
 	}
 }
 
-// sub shows the messages of subject until ctx ends or count have come; 0 is no limit.
-func (c *client) sub(ctx context.Context, subject, queue string, count int, screen *screen) error {
+// sub prints messages until ctx ends or count messages have arrived. A count of 0 means no limit.
+func (c *client) sub(ctx context.Context, subject, queue string, count int, out *printer) error {
 	if err := errors.Join(checkSubject(subject, true), checkQueue(queue)); err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (c *client) sub(ctx context.Context, subject, queue string, count int, scre
 		return natsError(err)
 	}
 	if count > 0 {
-		// The server stops at the right message, so that none is taken from a queue group in vain.
+		// Let the server enforce the count, so that no extra message is taken from a queue group.
 		if err := sub.AutoUnsubscribe(count); err != nil {
 			return natsError(err)
 		}
@@ -69,10 +69,10 @@ func (c *client) sub(ctx context.Context, subject, queue string, count int, scre
 	}
 	c.notice("Subscribed to %s%s on %s, ctrl-C ends", subject, group, redacted(nc.ConnectedUrl()))
 
-	for count == 0 || screen.n < count {
-		// Write while there is nothing to read, or when the buffer is full.
+	for count == 0 || out.n < count {
+		// Flush only when no message is waiting. A full buffer flushes itself.
 		if pending, _, err := sub.Pending(); err != nil || pending == 0 {
-			if err := screen.flush(); err != nil {
+			if err := out.flush(); err != nil {
 				return err
 			}
 		}
@@ -81,18 +81,18 @@ func (c *client) sub(ctx context.Context, subject, queue string, count int, scre
 			if ctx.Err() != nil || errors.Is(err, nats.ErrMaxMessages) {
 				break
 			}
-			return errors.Join(screen.flush(), c.subscriptionError(nc, subject, err))
+			return errors.Join(out.flush(), c.subscriptionError(nc, subject, err))
 		}
 		var notes []string
 		if msg.Reply != "" {
-			notes = append(notes, "reply to "+clean(msg.Reply))
+			notes = append(notes, "reply to "+escape(msg.Reply))
 		}
-		screen.show(time.Now(), msg, msg.Subject, notes...)
+		out.show(time.Now(), msg, msg.Subject, notes...)
 	}
-	if err := screen.flush(); err != nil {
+	if err := out.flush(); err != nil {
 		return err
 	}
-	c.notice("%s received", counted(screen.n, "message"))
+	c.notice("%s received", plural(out.n, "message"))
 	return nil
 }
 

@@ -13,10 +13,10 @@ import (
 	"shoal/node/auth"
 )
 
-// systemPasswordVariable has the password of the user of the system account, for where a file is awkward.
+// systemPasswordVariable is the environment variable that can replace --sys_pass_file.
 const systemPasswordVariable = "SHOAL_SYS_PASS"
 
-// systemUser is who may look at the servers and change them through the system account.
+// systemUser is the user of --sys_user, who can monitor and control servers through the system account.
 type systemUser struct{ name, passwordFile string }
 
 func (u *systemUser) flags() []cli.Flag {
@@ -30,9 +30,9 @@ func (u *systemUser) flags() []cli.Flag {
 	}
 }
 
-// beside returns an authenticator that admits the user to the account of that name, and everybody else as a
-// does, which is nil if it admits everybody.
-func (u *systemUser) beside(a node.Authenticator, account string, log *slog.Logger) (node.Authenticator, error) {
+// addTo returns an authenticator that admits the system user to account and passes all other clients to a. A
+// nil a admits them all.
+func (u *systemUser) addTo(a node.Authenticator, account string, log *slog.Logger) (node.Authenticator, error) {
 	if u.name == "" {
 		if u.passwordFile != "" {
 			return nil, errors.New("--sys_pass_file: needs --sys_user as well")
@@ -47,7 +47,7 @@ func (u *systemUser) beside(a node.Authenticator, account string, log *slog.Logg
 	if rest != nil && rest.Has(u.name) {
 		return nil, fmt.Errorf("--sys_user: there is a user %q already, choose another name", u.name)
 	}
-	few, err := auth.New(auth.Config{Users: []auth.User{{
+	system, err := auth.New(auth.Config{Users: []auth.User{{
 		Name:     u.name,
 		Password: password,
 		Account:  cmp.Or(account, node.SystemAccount),
@@ -55,7 +55,7 @@ func (u *systemUser) beside(a node.Authenticator, account string, log *slog.Logg
 	if err != nil {
 		return nil, fmt.Errorf("--sys_user: %w", err)
 	}
-	return auth.NewBesides(few, rest), nil
+	return auth.NewBesides(system, rest), nil
 }
 
 func (u *systemUser) password(log *slog.Logger) (string, error) {

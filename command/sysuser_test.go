@@ -12,8 +12,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// TestServerWithSystemUser asks a server about itself as the user of one flag, reloads it that way, and
-// changes the password.
+// TestServerWithSystemUser queries and reloads a server as the user of --sys_user, and then changes the
+// password.
 func TestServerWithSystemUser(t *testing.T) {
 	password := filepath.Join(t.TempDir(), "pass")
 	write := func(text string) {
@@ -23,7 +23,7 @@ func TestServerWithSystemUser(t *testing.T) {
 		}
 	}
 	write("s3cret")
-	path := configure(t, "max_payload: 1KB")
+	path := writeConfig(t, "max_payload: 1KB")
 	s := startServer(t, "-c", path, "--sys_user", "admin", "--sys_pass_file", password, "-V")
 	dial := func(options ...nats.Option) *nats.Conn {
 		t.Helper()
@@ -36,11 +36,11 @@ func TestServerWithSystemUser(t *testing.T) {
 	}
 	for _, options := range [][]nats.Option{nil, {nats.UserInfo("anybody", "else")}, {nats.Token("t")}} {
 		nc := dial(options...)
-		m, err := nc.Request("$SYS.REQ.USER.INFO", nil, patience)
+		m, err := nc.Request("$SYS.REQ.USER.INFO", nil, testTimeout)
 		if err != nil || !strings.Contains(string(m.Data), `"account":"$G"`) {
 			t.Errorf("who is no system user is %v, %v", m, err)
 		}
-		if _, err := nc.Request("$SYS.REQ.SERVER.PING", nil, patience); err != nats.ErrNoResponders {
+		if _, err := nc.Request("$SYS.REQ.SERVER.PING", nil, testTimeout); err != nats.ErrNoResponders {
 			t.Errorf("who is no system user may ask: %v", err)
 		}
 	}
@@ -56,7 +56,7 @@ func TestServerWithSystemUser(t *testing.T) {
 		Error struct{ Description string }
 	}) {
 		t.Helper()
-		m, err := admin.Request("$SYS.REQ.SERVER."+what, nil, patience)
+		m, err := admin.Request("$SYS.REQ.SERVER."+what, nil, testTimeout)
 		if err == nil {
 			err = json.Unmarshal(m.Data, &answer)
 		}

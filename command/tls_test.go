@@ -14,7 +14,7 @@ import (
 	"shoal/node/monitor"
 )
 
-// certificates returns an authority, and a certificate of it for servers and clients.
+// certificates returns an authority and a certificate that it issued for both servers and clients.
 func certificates(t *testing.T) (*certtest.Authority, certtest.Certificate) {
 	t.Helper()
 	a, err := certtest.New(t.TempDir())
@@ -63,7 +63,7 @@ func TestTLSFlags(t *testing.T) {
 	}
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: authorities}}
 	defer transport.CloseIdleConnections()
-	r, err := (&http.Client{Transport: transport, Timeout: patience}).Get(s.urls.Monitoring[0] + "/varz")
+	r, err := (&http.Client{Transport: transport, Timeout: testTimeout}).Get(s.urls.Monitoring[0] + "/varz")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,10 +93,10 @@ func TestTLSFirst(t *testing.T) {
 	}
 }
 
-// Behind a proxy that ends TLS a server has no certificate, but clients that want TLS have to hear of it.
+// A server behind a TLS-terminating proxy has no certificate, but must still advertise TLS to clients.
 func TestTLSEndsInProxy(t *testing.T) {
 	const behindProxy = "tls {}\nallow_non_tls: true\n"
-	s := startServer(t, "-c", configure(t, behindProxy))
+	s := startServer(t, "-c", writeConfig(t, behindProxy))
 	if got := greeting(t, s.url()); !strings.Contains(got, `"tls_available":true`) || strings.Contains(got, "tls_required") {
 		t.Errorf("the greeting is %q", got)
 	}
@@ -114,7 +114,7 @@ func TestTLSEndsInProxy(t *testing.T) {
 		"cluster { port: -1, tls {} }\n" + behindProxy:                 "cert_file: it is missing",
 		behindProxy + "websocket { port: -1, tls { verify: true } }\n": "cert_file: it is missing",
 	} {
-		status, _, stderr := runCommand("", "-a", "127.0.0.1", "-p", "-1", "-c", configure(t, text))
+		status, _, stderr := runCommand("", "-a", "127.0.0.1", "-p", "-1", "-c", writeConfig(t, text))
 		if status != 1 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: status %d, %q, want %q", text, status, stderr, want)
 		}
@@ -123,14 +123,14 @@ func TestTLSEndsInProxy(t *testing.T) {
 
 func TestAllowPlainBesideFlags(t *testing.T) {
 	_, c := certificates(t)
-	path := configure(t, "allow_non_tls: true")
+	path := writeConfig(t, "allow_non_tls: true")
 	s := startServer(t, "-c", path, "--tls", "--tlscert", c.CertFile, "--tlskey", c.KeyFile)
 	mustRun(t, "", "pub", "a", "b", "-s", strings.Replace(s.url(), "tls://", "nats://", 1))
 	_, warnings, err := readSettings(path, false, nil)
 	if want := path + ":1:1: allow_non_tls: changes nothing without tls"; err != nil || len(warnings) != 1 || warnings[0].String() != want {
 		t.Errorf("got %v, %v, want %q", warnings, err, want)
 	}
-	path = configure(t, "tls { verify: true }\nallow_non_tls: true")
+	path = writeConfig(t, "tls { verify: true }\nallow_non_tls: true")
 	_, warnings, err = readSettings(path, false, nil)
 	if want := path + ":2:1: allow_non_tls: without a certificate"; err != nil || len(warnings) != 1 || !strings.HasPrefix(warnings[0].String(), want) {
 		t.Errorf("got %v, %v, want %q", warnings, err, want)
@@ -142,7 +142,7 @@ func TestAllowPlainBesideFlags(t *testing.T) {
 
 func TestTLSFlagErrors(t *testing.T) {
 	_, c := certificates(t)
-	plain, proxy := configure(t, "allow_non_tls: true"), configure(t, "allow_non_tls: true\ntls {}")
+	plain, proxy := writeConfig(t, "allow_non_tls: true"), writeConfig(t, "allow_non_tls: true\ntls {}")
 	for _, test := range []struct {
 		args []string
 		want string

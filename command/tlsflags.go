@@ -13,13 +13,13 @@ import (
 	"shoal/node/certs"
 )
 
-// tlsFlags are what flags, and a file before them, say about TLS for clients.
+// tlsFlags holds the TLS settings of the client port, merged from the file and the flags.
 type tlsFlags struct {
 	on    bool
 	files certs.Files
 }
 
-// tlsFlags returns the flags of the server that are about TLS.
+// tlsFlags returns the server's TLS flags.
 func (s *settings) tlsFlags() []cli.Flag {
 	t := &s.tls
 	if s.TLS != nil {
@@ -42,8 +42,8 @@ func (s *settings) tlsFlags() []cli.Flag {
 	}
 }
 
-// settleTLS has the fields of Settings be what the flags ask for.
-func (s *settings) settleTLS() {
+// applyTLSFlags copies the TLS flags to Settings.
+func (s *settings) applyTLSFlags() {
 	t, f := &s.tls, &s.tls.files
 	switch {
 	case s.TLS != nil && !t.on:
@@ -51,33 +51,32 @@ func (s *settings) settleTLS() {
 		s.Auth.MapCertificates = false
 	case t.on, f.CertFile != "", f.KeyFile != "", f.CAFile != "", f.Verify:
 		if _, inFile := s.Where("tls"); s.TLS == nil || !inFile || f.Verify && !s.TLS.Verify {
-			f.AllowPlain = f.AllowPlain && f.HasCertificate() // a flag asks this server for TLS, and not a proxy
+			f.AllowPlain = f.AllowPlain && f.HasCertificate() // a flag requests TLS from this server, not from a proxy
 		}
 		s.TLS = f
 	}
 }
 
-// tlsError names the flags where an error of certs.Load is not about a file with settings.
+// tlsError attributes an error of certs.Load to the configuration file or to a flag.
 func (s *settings) tlsError(err error) error {
 	if _, inFile := s.Where("tls"); inFile {
 		if !s.TLS.HasCertificate() && !s.AllowPlain {
 			err = fmt.Errorf("%w; for a proxy that ends TLS add allow_non_tls: true", err)
 		}
-		return s.place(fmt.Errorf("tls: %w", err))
+		return s.withSource(fmt.Errorf("tls: %w", err))
 	}
 	return errors.New(tlsFlagNames.Replace(err.Error()))
 }
 
-// tlsFlagNames turns the names of options into those of flags.
 var tlsFlagNames = strings.NewReplacer("cert_file:", "--tlscert:", "key_file:", "--tlskey:", "ca_file:", "--tlscacert:")
 
-// clientTLS is how the client commands use TLS.
+// clientTLS holds the TLS flags of the client commands.
 type clientTLS struct {
 	certFile, keyFile, caFile string
 	first                     bool
 }
 
-// flags returns the flags of the client commands that are about TLS.
+// flags returns the TLS flags, which write to t.
 func (t *clientTLS) flags(category string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Category: category, Name: "tlscacert",
@@ -91,23 +90,23 @@ func (t *clientTLS) flags(category string) []cli.Flag {
 	}
 }
 
-// options returns what the library is to know of that.
+// options returns the TLS options for nats.go.
 func (t *clientTLS) options() ([]nats.Option, error) {
 	if *t == (clientTLS{}) {
-		return nil, nil // the library finds out whether the server wants TLS
+		return nil, nil // nats.go detects whether the server requires TLS
 	}
 	config, err := t.config()
 	if err != nil {
 		return nil, err
 	}
-	options := []nats.Option{nats.Secure(config)} // a server without TLS is an error now
+	options := []nats.Option{nats.Secure(config)} // rejects a server without TLS
 	if t.first {
 		options = append(options, nats.TLSHandshakeFirst())
 	}
 	return options, nil
 }
 
-// config returns the settings of a connection.
+// config loads the files and returns the TLS configuration.
 func (t *clientTLS) config() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if t.caFile != "" {
@@ -128,8 +127,7 @@ func (t *clientTLS) config() (*tls.Config, error) {
 	return config, nil
 }
 
-// withTLS returns a listener that encrypts connections as current says at their beginning. Nobody has to
-// present a certificate.
+// withTLS wraps listener in TLS. It calls current for each handshake and never requests a client certificate.
 func withTLS(listener net.Listener, current func() *tls.Config) net.Listener {
 	return tls.NewListener(listener, &tls.Config{MinVersion: tls.VersionTLS12,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {

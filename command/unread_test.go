@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// TestUnreadAnswers has somebody ask for long lists and not read them. Whoever asks for something else is
-// answered all the same, also from the same address.
-func TestUnreadAnswers(t *testing.T) {
+// TestUnreadResponses requests long lists and never reads them. Other requests must still succeed, even from
+// the same address.
+func TestUnreadResponses(t *testing.T) {
 	s := startServer(t, "-m", "-1", "--max_control_line", "128KB")
 	const clients, unread = 60, 60
 	hello := fmt.Sprintf("CONNECT {\"verbose\":false,\"name\":%q}\r\nPING\r\n", strings.Repeat("x", 100<<10))
@@ -56,11 +56,11 @@ func TestUnreadAnswers(t *testing.T) {
 // dialTCP opens a connection that lasts as long as the test.
 func dialTCP(t *testing.T, address string) *net.TCPConn {
 	t.Helper()
-	nc, err := net.DialTimeout("tcp", address, patience)
+	nc, err := net.DialTimeout("tcp", address, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(patience))
+	nc.SetDeadline(time.Now().Add(testTimeout))
 	return nc.(*net.TCPConn)
 }

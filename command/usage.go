@@ -14,7 +14,7 @@ import (
 	"shoal/node/config"
 )
 
-// The complaints of the standard flag package, which has no error types for them.
+// Patterns for the errors of packages flag and cli, which have no error types.
 var (
 	unknownFlag  = regexp.MustCompile(`^flag provided but not defined: -(.*)$`)
 	missingValue = regexp.MustCompile(`^flag needs an argument: -(.*)$`)
@@ -23,7 +23,7 @@ var (
 	twoForms     = regexp.MustCompile(`^Cannot use two forms of the same flag: (\S+) (\S+)$`)
 )
 
-// usageError turns a complaint about the command line into "flag: what is wrong, what to do".
+// usageError rewrites a flag parsing error as "flag: problem, advice".
 func usageError(c *cli.Context, err error, isCommand bool) error {
 	text := err.Error()
 	if m := unknownFlag.FindStringSubmatch(text); m != nil {
@@ -31,7 +31,7 @@ func usageError(c *cli.Context, err error, isCommand bool) error {
 		switch name := nearestFlag(c.Command.Flags, m[1]); {
 		case m[1] == allHelp:
 			hint = "did you mean shoal help " + allHelp + "?"
-		case slices.Contains(missingNames, name):
+		case slices.Contains(unsupportedNames, name):
 			hint = noJetStream
 		case name != "":
 			hint = "did you mean " + dashed(name) + "?"
@@ -64,14 +64,14 @@ func usageError(c *cli.Context, err error, isCommand bool) error {
 	return err
 }
 
-// otherNames are what people call flags that have another name, as files or other programs do.
-var otherNames = map[string]string{
+// flagSynonyms maps names from configuration files and other programs to shoal's flags, for suggestions.
+var flagSynonyms = map[string]string{
 	"password": "pass", "username": "user", "token": "auth", "host": "addr", "listen": "addr",
 	"http": "http_port", "monitor": "http_port", "log_file": "log", "pid_file": "pid",
 }
 
-// nearestFlag returns the name of the flag that somebody may have meant, or nothing. Short names are all near
-// each other.
+// nearestFlag returns the flag name most similar to typed, or "". It suggests nothing for short input,
+// because all short names are similar.
 func nearestFlag(flags []cli.Flag, typed string) string {
 	if len(typed) < 3 {
 		return ""
@@ -80,21 +80,21 @@ func nearestFlag(flags []cli.Flag, typed string) string {
 	for _, flag := range flags {
 		names = append(names, flag.Names()...)
 	}
-	for _, other := range slices.Sorted(maps.Keys(otherNames)) {
-		if slices.Contains(names, otherNames[other]) {
+	for _, other := range slices.Sorted(maps.Keys(flagSynonyms)) {
+		if slices.Contains(names, flagSynonyms[other]) {
 			names = append(names, other)
 		}
 	}
 	near := config.Nearest(typed, names)
-	return cmp.Or(otherNames[near], near)
+	return cmp.Or(flagSynonyms[near], near)
 }
 
-// unknownCommand says what to type instead of a command that there is not.
+// unknownCommand returns the error for an unknown command, with a suggestion.
 func unknownCommand(app *cli.App, typed string) error {
 	hint := "see shoal --help"
 	switch {
 	case strings.Contains(typed, "@"):
-		typed = config.ShownURL(typed) // it may have a password, if it was meant for the list of --routes before it
+		typed = config.ShownURL(typed) // may be a stray URL of --routes, with a password
 	case slices.Contains([]string{"server", "serve", "start", "run"}, typed):
 		hint = "shoal alone starts a server, as in shoal -p 4222"
 	case typed == "stop":
@@ -107,8 +107,8 @@ func unknownCommand(app *cli.App, typed string) error {
 	return fmt.Errorf("%s: unknown command, %s", typed, hint)
 }
 
-// nearestCommand returns the name of the command that somebody may have meant, or nothing. Some tools write
-// names out that are short here, as in publish, and others the other way round.
+// nearestCommand returns the command name most similar to typed, or "". It also matches the longer or shorter
+// names of other tools, such as publish and req.
 func nearestCommand(app *cli.App, typed string) string {
 	var names []string
 	for _, c := range app.Commands {
@@ -120,7 +120,7 @@ func nearestCommand(app *cli.App, typed string) string {
 	return config.Nearest(typed, names)
 }
 
-// dashed writes the name of a flag as people write it: one dash for the short ones.
+// dashed returns a flag name with one dash if it is short, and with two otherwise.
 func dashed(name string) string {
 	if len(name) == 1 || slices.Contains([]string{"sl", "ms", "js", "sd"}, name) || name == strings.ToUpper(name) {
 		return "-" + name
@@ -155,7 +155,7 @@ func flagsFirst(app *cli.App, args []string) []string {
 				break
 			}
 			if len(rest) == 0 {
-				// Nothing may come after a flag without its value, or it would be taken for that.
+				// The flag lacks its value. Append nothing, because it would be parsed as the value.
 				return append(args[:2:2], flags...)
 			}
 			flags = append(flags, rest[0])

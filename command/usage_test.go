@@ -10,13 +10,13 @@ import (
 	"testing"
 )
 
-// Every mistake is told in one line that begins with what was wrong.
+// TestMistakes checks that each usage error is one line that starts with the offending input.
 func TestMistakes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, []byte("not a pid"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	below := filepath.Join(file, "below") // nobody, not even root, can write there
+	below := filepath.Join(file, "below") // not writable, even for root
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -253,12 +253,12 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// TestShortHelp makes sure that every flag people need first is in the short help, which has no others.
+// TestShortHelp checks that the short help lists exactly the common flags.
 func TestShortHelp(t *testing.T) {
 	_, stdout, _ := runCommand("", "--help")
 	_, flags, _ := strings.Cut(stdout, "\nFlags of the server")
-	if n := strings.Count(flags, "\n  -"); n != len(firstFlags) {
-		t.Errorf("%d flags, want %d:\n%s", n, len(firstFlags), flags)
+	if n := strings.Count(flags, "\n  -"); n != len(commonFlags) {
+		t.Errorf("%d flags, want %d:\n%s", n, len(commonFlags), flags)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"shoal/node/config"
 )
 
-// portValue is a TCP port as the value of a flag. It may be [node.RandomPort], or 0, which stands for zero.
+// portValue is a flag value for a TCP port or [node.RandomPort]. The input 0 selects the port in zero.
 type portValue struct {
 	port *int
 	zero int
@@ -22,7 +22,7 @@ type portValue struct {
 func (v portValue) Set(text string) error {
 	n, err := strconv.Atoi(text)
 	if err != nil || n != node.RandomPort && (n < 0 || n > math.MaxUint16) {
-		return fmt.Errorf("%s is not a port, use 1 to 65535, or -1 for any free one", shown(text))
+		return fmt.Errorf("%s is not a port, use 1 to 65535, or -1 for any free one", quote(text))
 	}
 	if n == 0 {
 		n = v.zero
@@ -38,7 +38,7 @@ func (v portValue) String() string {
 	return strconv.Itoa(*v.port)
 }
 
-// monitorPortValue is one of the ports for monitoring as the value of a flag; 0 is none.
+// monitorPortValue is a flag value for a monitoring port; 0 means off.
 type monitorPortValue struct {
 	monitor *config.Monitor
 	port    *int
@@ -61,24 +61,24 @@ func (v monitorPortValue) String() string {
 	return strconv.Itoa(*v.port)
 }
 
-// numberValue is a whole number as the value of a flag.
+// numberValue is a flag value for an integer in a range.
 type numberValue struct {
-	number   *int
-	min, max int
-	notZero  string // why 0 is no value, if it is not
+	number    *int
+	min, max  int
+	zeroError string // if set, 0 is rejected with this error text
 }
 
 func (v numberValue) Set(text string) error {
 	n, err := strconv.Atoi(text)
 	switch {
 	case errors.Is(err, strconv.ErrRange), err == nil && n > v.max:
-		return fmt.Errorf("%s is too much, use %d at most", shown(text), v.max)
+		return fmt.Errorf("%s is too much, use %d at most", quote(text), v.max)
 	case err != nil:
-		return fmt.Errorf("%s is not a whole number", shown(text))
+		return fmt.Errorf("%s is not a whole number", quote(text))
 	case n < v.min:
-		return fmt.Errorf("%s is too little, use at least %d", shown(text), v.min)
-	case n == 0 && v.notZero != "":
-		return errors.New(v.notZero)
+		return fmt.Errorf("%s is too little, use at least %d", quote(text), v.min)
+	case n == 0 && v.zeroError != "":
+		return errors.New(v.zeroError)
 	}
 	*v.number = n
 	return nil
@@ -91,14 +91,14 @@ func (v numberValue) String() string {
 	return strconv.Itoa(*v.number)
 }
 
-// sizeValue is a number of bytes as the value of a flag, with an optional unit. As in the
-// configuration files of NATS servers, K, M and G are powers of 1000, all others powers of 1024.
+// sizeValue is a flag value for a byte count with an optional unit. As in NATS configuration files, K, M and
+// G are powers of 1000, and the other units are powers of 1024.
 type sizeValue struct {
 	bytes *int
 	max   int
 }
 
-// sizeUnits are tried in this order, so that a unit is found before one that it ends with.
+// sizeUnits lists longer suffixes first, so that KB matches before B.
 var sizeUnits = []struct {
 	name  string
 	bytes int
@@ -120,11 +120,11 @@ func (v sizeValue) Set(text string) error {
 	n, err := strconv.Atoi(digits)
 	switch {
 	case errors.Is(err, strconv.ErrRange), err == nil && n > v.max/unit:
-		return fmt.Errorf("%s is too much, use %d bytes at most", shown(text), v.max)
+		return fmt.Errorf("%s is too much, use %d bytes at most", quote(text), v.max)
 	case err != nil:
-		return fmt.Errorf("%s is not a size, use bytes or a unit as in 64MB", shown(text))
+		return fmt.Errorf("%s is not a size, use bytes or a unit as in 64MB", quote(text))
 	case n < 1:
-		return fmt.Errorf("%s is too little, use at least 1 byte", shown(text))
+		return fmt.Errorf("%s is too little, use at least 1 byte", quote(text))
 	}
 	*v.bytes = n * unit
 	return nil
@@ -145,7 +145,7 @@ func (v sizeValue) String() string {
 	return strconv.Itoa(*v.bytes)
 }
 
-// durationValue is a span of time as the value of a flag; a bare number counts seconds.
+// durationValue is a flag value for a positive duration. A bare number means seconds.
 type durationValue struct{ duration *time.Duration }
 
 func (v durationValue) Set(text string) error {
@@ -154,10 +154,10 @@ func (v durationValue) Set(text string) error {
 		d, err = time.Duration(seconds*float64(time.Second)), nil
 	}
 	if err != nil {
-		return fmt.Errorf("%s is not a duration, write it like 500ms, 10s or 2m", shown(text))
+		return fmt.Errorf("%s is not a duration, write it like 500ms, 10s or 2m", quote(text))
 	}
 	if d <= 0 {
-		return fmt.Errorf("%s is too short, use more than 0s", shown(text))
+		return fmt.Errorf("%s is too short, use more than 0s", quote(text))
 	}
 	*v.duration = d
 	return nil
@@ -174,20 +174,20 @@ func (v durationValue) String() string {
 	return text
 }
 
-// shown returns what somebody typed as it may appear in an error.
-func shown(text string) string {
+// quote quotes user input for an error message, unless it is a number.
+func quote(text string) string {
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		return text
 	}
 	return strconv.Quote(text)
 }
 
-// syslogValue is the address of a syslog as the value of a flag.
+// syslogValue is a flag value for a syslog address.
 type syslogValue struct{ address *string }
 
 func (v syslogValue) Set(text string) error {
 	if _, _, err := logtext.ParseSyslog(text); err != nil {
-		return fmt.Errorf("%s %w", shown(text), err)
+		return fmt.Errorf("%s %w", quote(text), err)
 	}
 	*v.address = text
 	return nil

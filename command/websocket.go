@@ -14,7 +14,7 @@ import (
 	"shoal/node/certs"
 )
 
-// webSocketFlags returns the flags of the server that are about WebSocket clients.
+// webSocketFlags returns the server's WebSocket flags.
 func (s *settings) webSocketFlags() []cli.Flag {
 	if s.Node.WebSocket != nil {
 		s.web = *s.Node.WebSocket
@@ -37,7 +37,7 @@ func (s *settings) webSocketFlags() []cli.Flag {
 	}
 }
 
-// webSocketFlag returns the name of the flag for an option of WebSocket.
+// webSocketFlag returns the flag name for a WebSocket option.
 func webSocketFlag(option string) string {
 	if option == "allowed_origins" {
 		option = "origins"
@@ -45,14 +45,14 @@ func webSocketFlag(option string) string {
 	return "ws_" + option
 }
 
-// settleWebSocket has WebSocket clients served if there is anything about them.
-func (s *settings) settleWebSocket() {
+// applyWebSocketFlags enables WebSocket if any of its options is set.
+func (s *settings) applyWebSocketFlags() {
 	if !reflect.ValueOf(s.web).IsZero() {
 		s.Node.WebSocket = &s.web
 	}
 }
 
-// prepareWebSocket makes what the node needs for WebSocket clients.
+// prepareWebSocket sets up TLS and authentication for WebSocket clients.
 func (s *settings) prepareWebSocket() (err error) {
 	w := s.Node.WebSocket
 	if w == nil {
@@ -60,7 +60,7 @@ func (s *settings) prepareWebSocket() (err error) {
 	}
 	files := s.WebSocketTLS
 	if files == nil && !w.NoTLS && s.TLS != nil && s.TLS.HasCertificate() {
-		// What is only about the client port means nothing here.
+		// Reuse the client port's TLS settings, except those specific to that port.
 		shared := *s.TLS
 		shared.HandshakeFirst, shared.HandshakeDelay, shared.AllowPlain, shared.RateLimit = false, 0, false, 0
 		files = &shared
@@ -69,21 +69,21 @@ func (s *settings) prepareWebSocket() (err error) {
 		return errors.New("--ws_port: there is no certificate, give --tlscert and --tlskey, or --ws_no_tls to serve clients in clear")
 	}
 	if w.TLS, err = tlsOptions(files, certs.Load); err != nil {
-		return s.place(fmt.Errorf("websocket tls: %w", err))
+		return s.withSource(fmt.Errorf("websocket tls: %w", err))
 	}
 	if !s.HasAuth() && s.WebSocketAuth.User == "" && s.WebSocketAuth.Token == "" {
 		return nil
 	}
-	who := s.WebSocketAuth.For(s.Auth, files != nil && files.VerifyAndMap)
-	if reflect.DeepEqual(who, s.Auth) {
+	authConfig := s.WebSocketAuth.For(s.Auth, files != nil && files.VerifyAndMap)
+	if reflect.DeepEqual(authConfig, s.Auth) {
 		return nil
 	}
-	users, err := auth.New(who)
+	users, err := auth.New(authConfig)
 	if err != nil {
-		return s.place(fmt.Errorf("websocket authorization: %w", err))
+		return s.withSource(fmt.Errorf("websocket authorization: %w", err))
 	}
-	// What there is to say about the system user has been said.
-	w.Authenticator, err = s.systemUser.beside(users, s.Node.SystemAccount, slog.New(slog.DiscardHandler))
+	// prepare has already logged any warnings about the system user.
+	w.Authenticator, err = s.systemUser.addTo(users, s.Node.SystemAccount, slog.New(slog.DiscardHandler))
 	return err
 }
 
@@ -94,7 +94,7 @@ type originsValue struct {
 }
 
 func (v originsValue) Set(text string) error {
-	return eachOf(text, v.origins, v.given, func(one string) (string, error) { return one, nil })
+	return appendList(text, v.origins, v.given, func(one string) (string, error) { return one, nil })
 }
 
 func (v originsValue) String() string {
@@ -104,7 +104,7 @@ func (v originsValue) String() string {
 	return strings.Join(*v.origins, ",")
 }
 
-// webSocketTLS returns how connections of WebSocket clients are encrypted, nil if they are not.
+// webSocketTLS returns the TLS options of the WebSocket port, or nil.
 func webSocketTLS(s *settings) *node.TLSOptions {
 	if s.Node.WebSocket == nil {
 		return nil

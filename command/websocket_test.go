@@ -9,10 +9,10 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// echoOver checks that a client can do something at a URL.
+// echoOver checks that request and reply work at url.
 func echoOver(t *testing.T, url string, options ...nats.Option) {
 	t.Helper()
-	nc, err := nats.Connect(url, append(options, nats.Timeout(patience))...)
+	nc, err := nats.Connect(url, append(options, nats.Timeout(testTimeout))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func echoOver(t *testing.T, url string, options ...nats.Option) {
 	if _, err := nc.Subscribe("a", func(m *nats.Msg) { m.Respond(m.Data) }); err != nil {
 		t.Fatal(err)
 	}
-	if m, err := nc.Request("a", []byte("b"), patience); err != nil || string(m.Data) != "b" {
+	if m, err := nc.Request("a", []byte("b"), testTimeout); err != nil || string(m.Data) != "b" {
 		t.Errorf("%s: the reply is %+v, %v", url, m, err)
 	}
 }
@@ -40,7 +40,7 @@ func TestWebSocketFlags(t *testing.T) {
 	echoOver(t, s.urls.WebSocket[0], nats.RootCAs(a.CAFile))
 }
 
-// TestWebSocketFile has WebSocket clients log in otherwise, and encrypted, where others are not.
+// TestWebSocketFile configures separate authentication and TLS for WebSocket clients.
 func TestWebSocketFile(t *testing.T) {
 	a, c := certificates(t)
 	file := filepath.Join(t.TempDir(), "server.conf")

@@ -12,42 +12,42 @@ import (
 	"shoal/node/monitor"
 )
 
-// extras are what a server opens beside the node: listeners for tools, and files for scripts.
-// What was not asked for is nil.
-type extras struct {
+// endpoints holds the listeners and files through which tools reach a server. Fields that are not configured
+// are nil.
+type endpoints struct {
 	monitoring *httpServer
-	portTaken  bool // so that there is no monitoring, which nobody has asked for
+	portTaken  bool // the default monitoring port is in use, so monitoring is off
 	profiling  *httpServer
 	pid        *pidFile
 	ports      *portsFile
 	admin      *adminSocket
 }
 
-// openExtras opens all that could fail, so that a server which lacks something does not even start.
-// Nothing is visible to others before serve and announce.
-func openExtras(s *settings, n *node.Node) (*extras, error) {
-	x, err := (&extras{}).next(&settings{Settings: &config.Settings{}}, s, n)
+// openEndpoints opens all endpoints up front, so that a failure prevents the start. They stay invisible until
+// serve and announce are called.
+func openEndpoints(s *settings, n *node.Node) (*endpoints, error) {
+	x, err := (&endpoints{}).next(&settings{Settings: &config.Settings{}}, s, n)
 	if err != nil {
 		return nil, err
 	}
 	if x.admin, err = openAdminSocket(s.AdminSocket, s.Node.Port); err != nil {
-		x.closeBut(&extras{})
+		x.closeExcept(&endpoints{})
 		return nil, err
 	}
 	return x, nil
 }
 
-// next opens what the settings to ask for beyond those of x, which are from. It shares with x what they have
-// in common, and closes nothing of it.
-func (x *extras) next(from, to *settings, n *node.Node) (_ *extras, err error) {
+// next returns the endpoints for the settings to, given that x was opened for from. The result shares
+// unchanged endpoints with x. Nothing in x is closed.
+func (x *endpoints) next(from, to *settings, n *node.Node) (_ *endpoints, err error) {
 	y := *x
 	defer func() {
 		if err != nil {
-			y.closeBut(x)
-			err = to.place(err)
+			y.closeExcept(x)
+			err = to.withSource(err)
 		}
 	}()
-	if to.listensForMonitoring() != from.listensForMonitoring() || x.portTaken && !to.Monitor.Optional {
+	if to.monitorAddress() != from.monitorAddress() || x.portTaken && !to.Monitor.Optional {
 		if x.monitoring != nil && x.monitoring.port() == cmp.Or(to.Monitor.HTTPSPort, to.Monitor.Port) {
 			x.monitoring.pause()
 		}
@@ -88,8 +88,8 @@ func (x *extras) next(from, to *settings, n *node.Node) (_ *extras, err error) {
 	return &y, nil
 }
 
-// listensForMonitoring says where the server is looked at, but for the path.
-func (s *settings) listensForMonitoring() config.Monitor {
+// monitorAddress returns the monitoring settings that determine the listener, for comparison.
+func (s *settings) monitorAddress() config.Monitor {
 	m := s.Monitor
 	m.Host, m.BasePath, m.Optional = s.monitorHost(), "", false
 	if m.Port == 0 && m.HTTPSPort == 0 {
@@ -98,7 +98,7 @@ func (s *settings) listensForMonitoring() config.Monitor {
 	return m
 }
 
-// checkMonitoring returns an error if nobody could look at the server as the settings say.
+// checkMonitoring validates the HTTPS monitoring settings.
 func (s *settings) checkMonitoring() error {
 	switch {
 	case s.Monitor.HTTPSPort != 0 && s.Monitor.Port != 0:
@@ -109,8 +109,8 @@ func (s *settings) checkMonitoring() error {
 	return nil
 }
 
-// listenForMonitoring opens the listener for it, nil if there is to be none. Over TLS it has the certificates
-// that the node has.
+// listenForMonitoring opens the monitoring listener, or returns nil if monitoring is off. HTTPS uses the
+// node's certificates.
 func (s *settings) listenForMonitoring(n *node.Node) (*httpServer, error) {
 	if err := s.checkMonitoring(); err != nil {
 		return nil, err
@@ -124,22 +124,23 @@ func (s *settings) listenForMonitoring(n *node.Node) (*httpServer, error) {
 	return nil, nil
 }
 
-// serve begins to answer monitoring requests, so that they tell also that a server is not ready yet. What x
-// shares with before is served already.
-func (x *extras) serve(before *extras, m *monitored, logger *slog.Logger) {
-	most := min(mostHTTPConnections, m.node.MaxViewers())
+// serve starts the HTTP servers that x does not share with before. It runs before the node starts, so that
+// monitoring can report that the server is not ready yet.
+func (x *endpoints) serve(before *endpoints, m *serverState, logger *slog.Logger) {
+	maxConns := min(maxHTTPConnections, m.node.MaxViewers())
 	if x.monitoring != nil && x.monitoring != before.monitoring {
-		x.monitoring.answerTime = monitoringTime
-		x.monitoring.serve(m.againstPages(m.below(monitor.NewHandler(m.documents))), most, logger)
+		x.monitoring.writeTimeout = monitorWriteTimeout
+		x.monitoring.serve(m.restrictOrigins(m.underBasePath(monitor.NewHandler(m.monitor))), maxConns, logger)
 	}
 	m.listener.Store(x.monitoring)
 	if x.profiling != nil && x.profiling != before.profiling {
-		x.profiling.serve(m.againstPages(profiles()), most, logger)
+		x.profiling.serve(m.restrictOrigins(profileHandler()), maxConns, logger)
 	}
 }
 
-// announce writes the files when everything is ready for who finds them, but for what x shares with before.
-func (x *extras) announce(before *extras, m *monitored, logger *slog.Logger) error {
+// announce writes the pid and ports files, except those shared with before. Scripts take them as a sign that
+// the server is ready.
+func (x *endpoints) announce(before *endpoints, m *serverState, logger *slog.Logger) error {
 	options := &m.settings().Node
 	scheme, _, _ := strings.Cut(m.node.ClientURL(), "://")
 	urls := portURLs{NATS: listenerURLs(scheme, options.Host, portOf(m.node.Addr()))}
@@ -172,16 +173,16 @@ func (x *extras) announce(before *extras, m *monitored, logger *slog.Logger) err
 	return nil
 }
 
-// dashboard returns where a browser finds the server, empty if nowhere.
-func (x *extras) dashboard(m *config.Monitor) string {
+// dashboard returns the dashboard URL, or "" if monitoring is off.
+func (x *endpoints) dashboard(m *config.Monitor) string {
 	if x.monitoring == nil {
 		return ""
 	}
-	return x.monitoring.page(m.BasePath)
+	return x.monitoring.dashboardURL(m.BasePath)
 }
 
-// logDashboard says where a browser finds the server, unless that is as before.
-func (x *extras) logDashboard(before *extras, m *config.Monitor, logger *slog.Logger) {
+// logDashboard logs the dashboard URL if the listener has changed.
+func (x *endpoints) logDashboard(before *endpoints, m *config.Monitor, logger *slog.Logger) {
 	switch {
 	case x.monitoring != nil && x.monitoring != before.monitoring:
 		logger.Info("Dashboard: " + x.dashboard(m))
@@ -191,18 +192,18 @@ func (x *extras) logDashboard(before *extras, m *config.Monitor, logger *slog.Lo
 }
 
 // close closes the listeners and removes the files.
-func (x *extras) close() {
+func (x *endpoints) close() {
 	if x.admin != nil {
 		x.admin.close()
 	}
-	x.closeBut(&extras{})
+	x.closeExcept(&endpoints{})
 }
 
-// closeBut closes what x does not share with kept, but for the admin socket.
-func (x *extras) closeBut(kept *extras) {
+// closeExcept closes the endpoints that x does not share with kept. It leaves the admin socket open.
+func (x *endpoints) closeExcept(kept *endpoints) {
 	if x.ports != nil && x.ports != kept.ports {
 		if kept.ports != nil && kept.ports.path == x.ports.path {
-			x.ports.drop()
+			x.ports.discard()
 		} else {
 			x.ports.remove()
 		}

@@ -11,43 +11,43 @@ import (
 	"syscall"
 )
 
-// pidFile tells scripts the number of the process.
+// pidFile is the file that holds the process ID.
 type pidFile struct {
 	path    string
 	file    *os.File
 	created bool
 }
 
-// openPIDFile makes sure that path can be written, and leaves its content alone: if the server
-// then fails to start, the file may be that of another one which runs.
+// openPIDFile checks that path is writable but keeps its content. If this server fails to start, the file may
+// belong to another running server.
 func openPIDFile(path string) (*pidFile, error) {
 	_, err := os.Stat(path)
 	created := errors.Is(err, fs.ErrNotExist)
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("--pid: cannot write %s: %w", path, reason(err))
+		return nil, fmt.Errorf("--pid: cannot write %s: %w", path, cause(err))
 	}
 	return &pidFile{path: path, file: file, created: created}, nil
 }
 
-// write stores the process number.
+// write stores the process ID.
 func (p *pidFile) write() error {
 	pid := strconv.Itoa(os.Getpid())
 	info, err := p.file.Stat()
-	if err == nil && info.Mode().IsRegular() { // /dev/null is not, and welcome
+	if err == nil && info.Mode().IsRegular() { // /dev/null is allowed but cannot be truncated
 		err = p.file.Truncate(0)
 	}
 	if err == nil {
 		_, err = p.file.WriteString(pid)
 	}
 	if err = errors.Join(err, p.file.Close()); err != nil {
-		return fmt.Errorf("--pid: cannot write %s: %w", p.path, reason(err))
+		return fmt.Errorf("--pid: cannot write %s: %w", p.path, cause(err))
 	}
 	p.created = false
 	return nil
 }
 
-// remove deletes the file if it is this process's.
+// remove deletes the file if it belongs to this process.
 func (p *pidFile) remove() {
 	p.file.Close()
 	content, err := os.ReadFile(p.path)
@@ -56,8 +56,7 @@ func (p *pidFile) remove() {
 	}
 }
 
-// portsFile tells scripts the addresses of all listeners, which is how they find a server that
-// chose free ports.
+// portsFile lists the addresses of all listeners. Scripts read it to find a server that uses random ports.
 type portsFile struct {
 	path      string
 	temporary *os.File
@@ -72,17 +71,17 @@ type portURLs struct {
 	WebSocket  []string `json:"websocket,omitempty"`
 }
 
-// openPortsFile makes sure that a file can be written in dir. Nobody sees it before [portsFile.write].
+// openPortsFile checks that dir is writable. The file stays hidden until [portsFile.write].
 func openPortsFile(dir string) (*portsFile, error) {
 	name := fmt.Sprintf("%s_%d.ports", filepath.Base(os.Args[0]), os.Getpid())
 	temporary, err := os.CreateTemp(dir, "."+name+".*")
 	if err != nil {
-		return nil, fmt.Errorf("--ports_file_dir: cannot write to %s: %w", dir, reason(err))
+		return nil, fmt.Errorf("--ports_file_dir: cannot write to %s: %w", dir, cause(err))
 	}
 	return &portsFile{path: filepath.Join(dir, name), temporary: temporary}, nil
 }
 
-// write stores urls. A reader sees the whole file or none.
+// write stores urls atomically.
 func (p *portsFile) write(urls portURLs) error {
 	content, err := json.Marshal(urls)
 	if err == nil {
@@ -93,25 +92,26 @@ func (p *portsFile) write(urls portURLs) error {
 		err = os.Rename(p.temporary.Name(), p.path)
 	}
 	if err != nil {
-		return fmt.Errorf("--ports_file_dir: cannot write %s: %w", p.path, reason(err))
+		return fmt.Errorf("--ports_file_dir: cannot write %s: %w", p.path, cause(err))
 	}
 	return nil
 }
 
 // remove deletes the file, written or not.
 func (p *portsFile) remove() {
-	p.drop()
+	p.discard()
 	os.Remove(p.path)
 }
 
-// drop forgets what was not written.
-func (p *portsFile) drop() {
+// discard removes the temporary file.
+func (p *portsFile) discard() {
 	p.temporary.Close()
 	os.Remove(p.temporary.Name())
 }
 
-// reason reduces the error of a file operation to its cause: the path is told once already.
-func reason(err error) error {
+// cause returns the system error inside err, if there is one, so that a message does not repeat the path or
+// address.
+func cause(err error) error {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
 		return errno

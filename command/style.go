@@ -2,13 +2,13 @@ package command
 
 import "os"
 
-// style is what a place where text appears can show.
+// style describes the capabilities of an output.
 type style struct {
 	unicode bool
 	color   bool
 }
 
-// styleOf returns the style for what is written to out: plain text unless it is a terminal.
+// styleOf returns the style of out, which is plain unless out is a terminal.
 func styleOf(out any) style {
 	if !isTerminal(out) || os.Getenv("TERM") == "dumb" {
 		return style{}
@@ -16,7 +16,7 @@ func styleOf(out any) style {
 	return style{unicode: true, color: os.Getenv("NO_COLOR") == ""}
 }
 
-// Colors as terminals know them.
+// ANSI color codes.
 const (
 	bold   = "1"
 	red    = "31"
@@ -33,11 +33,10 @@ func (s style) paint(color, text string) string {
 	return "\x1b[" + color + "m" + text + "\x1b[0m"
 }
 
-// eighths are a column of a bar, filled from the left.
+// eighths holds the characters for a bar cell that is 0/8 to 8/8 full.
 var eighths = []rune(" ▏▎▍▌▋▊▉█")
 
-// bar returns a bar of width columns of which share, from 0 to 1, are filled. What is more than
-// nothing is never invisible.
+// bar returns a bar of width columns, filled to share (0 to 1). A nonzero share is always visible.
 func (s style) bar(share float64, width int) string {
 	share = min(max(share, 0), 1)
 	cells := make([]rune, width)

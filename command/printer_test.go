@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-func TestScreen(t *testing.T) {
+func TestPrinter(t *testing.T) {
 	at := time.Date(2026, 11, 24, 14, 3, 22, 123e6, time.UTC)
 	const indent = "                      "
 	tests := []struct {
@@ -34,9 +34,9 @@ func TestScreen(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			var out bytes.Buffer
-			s := newScreen(&out, tt.raw)
-			s.show(at, &tt.msg, tt.msg.Subject, "note")
-			if err := s.flush(); err != nil {
+			p := newPrinter(&out, tt.raw)
+			p.show(at, &tt.msg, tt.msg.Subject, "note")
+			if err := p.flush(); err != nil {
 				t.Fatal(err)
 			}
 			if got := out.String(); got != tt.want {
@@ -46,11 +46,11 @@ func TestScreen(t *testing.T) {
 	}
 }
 
-func TestScreenCutsLongBinary(t *testing.T) {
+func TestPrinterTruncatesBinary(t *testing.T) {
 	var out bytes.Buffer
-	s := newScreen(&out, false)
-	s.show(time.Now(), &nats.Msg{Subject: "a", Data: make([]byte, 1000)}, "a")
-	if err := s.flush(); err != nil {
+	p := newPrinter(&out, false)
+	p.show(time.Now(), &nats.Msg{Subject: "a", Data: make([]byte, 1000)}, "a")
+	if err := p.flush(); err != nil {
 		t.Fatal(err)
 	}
 	if lines := bytes.Count(out.Bytes(), []byte("\n")); lines != 1+maxDump/16+1 {

@@ -12,45 +12,45 @@ import (
 	"shoal/node/monitor"
 )
 
-// phase is how far a server is in its life.
+// phase is a stage in a server's life cycle.
 type phase = int32
 
 const (
-	phaseStarting phase = iota // it may be waiting for its peers
+	phaseStarting phase = iota // includes the wait for peers
 	phaseServing
-	phaseLeaving // as a lame duck
+	phaseLeaving // lame duck mode
 	phaseStopping
 )
 
-// monitored shows a node to its monitor.
-type monitored struct {
+// serverState is the part of a running server that monitoring reads. It implements [monitor.Source].
+type serverState struct {
 	node      *node.Node
-	documents *monitor.Monitor
+	monitor   *monitor.Monitor
 	current   atomic.Pointer[settings] // replaced by a reload
 	loaded    atomic.Pointer[time.Time]
-	listener  atomic.Pointer[httpServer] // nil if there is none
+	listener  atomic.Pointer[httpServer] // nil if monitoring is off
 	phase     atomic.Int32
-	lostLines atomic.Int64 // of the log file
+	lostLines atomic.Int64 // lines that could not be written to the log file
 }
 
 // Node implements [monitor.Source].
-func (m *monitored) Node() *node.Node { return m.node }
+func (m *serverState) Node() *node.Node { return m.node }
 
 // Started implements [monitor.Source].
-func (m *monitored) Started() bool { return m.phase.Load() != phaseStarting }
+func (m *serverState) Started() bool { return m.phase.Load() != phaseStarting }
 
-// settings returns what the server is told at this moment.
-func (m *monitored) settings() *settings { return m.current.Load() }
+// settings returns the current settings.
+func (m *serverState) settings() *settings { return m.current.Load() }
 
-// become has the settings be those of the server.
-func (m *monitored) become(s *settings) {
+// setSettings makes s the current settings and records the load time.
+func (m *serverState) setSettings(s *settings) {
 	now := time.Now()
 	m.loaded.Store(&now)
 	m.current.Store(s)
 }
 
-// monitoringPorts returns the port of monitoring, in clear or over TLS; 0 is none.
-func (m *monitored) monitoringPorts() (http, https int) {
+// monitoringPorts returns the HTTP and HTTPS monitoring ports; 0 means off.
+func (m *serverState) monitoringPorts() (http, https int) {
 	switch l := m.listener.Load(); {
 	case l == nil:
 		return 0, 0
@@ -61,9 +61,9 @@ func (m *monitored) monitoringPorts() (http, https int) {
 	}
 }
 
-// below returns a handler that has the pages of another one below the base path. The path itself leads to the
-// first page, whose parts are relative to it.
-func (m *monitored) below(pages http.Handler) http.Handler {
+// underBasePath serves pages under the configured base path. It redirects the bare path to one with a
+// trailing slash, because the dashboard uses relative URLs.
+func (m *serverState) underBasePath(pages http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler := pages
 		if base := strings.Trim(m.settings().Monitor.BasePath, "/"); base != "" {
@@ -78,7 +78,7 @@ func (m *monitored) below(pages http.Handler) http.Handler {
 }
 
 // Complete implements [monitor.Source].
-func (m *monitored) Complete(v *monitor.Varz) {
+func (m *serverState) Complete(v *monitor.Varz) {
 	s := m.settings()
 	v.HTTPHost, v.HTTPBasePath = s.monitorHost(), s.Monitor.BasePath
 	v.HTTPPort, v.HTTPSPort = m.monitoringPorts()
@@ -86,10 +86,10 @@ func (m *monitored) Complete(v *monitor.Varz) {
 }
 
 // LostLogLines implements [monitor.Source].
-func (m *monitored) LostLogLines() int { return int(m.lostLines.Load()) }
+func (m *serverState) LostLogLines() int { return int(m.lostLines.Load()) }
 
 // Healthy implements [monitor.Source].
-func (m *monitored) Healthy() error {
+func (m *serverState) Healthy() error {
 	switch m.phase.Load() {
 	case phaseStarting:
 		return errors.New("the server is starting")

@@ -1,0 +1,149 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// daemon is a running server. Its main loop handles signals, reloads and leave requests.
+type daemon struct {
+	*serverState
+	signals       <-chan os.Signal
+	leaveRequests chan bool // true means stop immediately
+	reloads       chan chan<- reloadResult
+	read          readFunc
+	endpoints     *endpoints
+	savedKeys     atomic.Pointer[[][]byte] // gossip keys changed at run time, or nil
+	log           *serverLog
+	notifier      *notifier
+	leaving       sync.WaitGroup // the lame duck goroutine
+	logFails      bool           // result of the last checkLog
+}
+
+// start starts the node, which runs until ctx ends. A clustered node first waits for its peers. If a signal
+// interrupts the wait, start calls stop to cancel ctx and returns true.
+func (d *daemon) start(ctx context.Context, stop context.CancelFunc) (stopped bool, err error) {
+	started := make(chan error, 1)
+	go func() { started <- d.node.Start(ctx) }()
+	for {
+		select {
+		case err := <-started:
+			if stopped {
+				return true, nil
+			}
+			return false, err
+		case sig := <-d.signals:
+			// There are no clients yet, so the lame duck signal stops the server immediately.
+			if !d.handleSignal(sig) || sig == syscall.SIGUSR2 {
+				stopped = true
+				stop()
+			}
+		}
+	}
+}
+
+// loop handles events until a signal or a command stops the server, or the node stops by itself.
+func (d *daemon) loop() {
+	tick, memoryTick := time.NewTicker(logCheckInterval), time.NewTicker(memoryCheckInterval)
+	defer tick.Stop()
+	defer memoryTick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			d.checkLog()
+		case <-memoryTick.C:
+			d.checkMemory()
+		case <-d.node.Done():
+			return
+		case now := <-d.leaveRequests:
+			if now {
+				return
+			}
+			d.leave()
+		case done := <-d.reloads:
+			d.notifier.reload(func() { done <- d.reload() })
+		case sig := <-d.signals:
+			if !d.handleSignal(sig) {
+				return
+			}
+		}
+	}
+}
+
+// announce publishes the admin socket and writes the pid and ports files.
+func (d *daemon) announce(handler http.Handler) error {
+	if d.endpoints.admin != nil {
+		if err := d.endpoints.admin.publish(portOf(d.node.Addr()), handler, d.log.Logger); err != nil {
+			return err
+		}
+	}
+	return d.endpoints.announce(&endpoints{}, d.serverState, d.log.Logger)
+}
+
+// requestLeave asks the main loop to enter lame duck mode, or to stop if now is set. It reports whether the
+// request was accepted.
+func (d *daemon) requestLeave(now bool) bool {
+	if !now && !d.phase.CompareAndSwap(phaseServing, phaseLeaving) {
+		return false
+	}
+	select {
+	case d.leaveRequests <- now:
+		return true
+	default:
+		return false
+	}
+}
+
+// handleSignal handles sig and reports whether the server keeps running.
+func (d *daemon) handleSignal(sig os.Signal) (keepRunning bool) {
+	d.log.Info(fmt.Sprintf("Trapped %q signal", sig))
+	leaving := d.phase.Load() == phaseLeaving
+	switch sig {
+	case syscall.SIGUSR1:
+		d.log.reopen()
+	case syscall.SIGHUP:
+		if d.phase.Load() == phaseStarting {
+			d.log.Warn("Ignored the signal: the server is starting, and has just read its settings")
+			break
+		}
+		d.notifier.reload(func() { d.reload() })
+	case syscall.SIGUSR2:
+		if leaving {
+			d.log.Info("Ignored the signal: the lame duck is under way already")
+		} else if d.phase.CompareAndSwap(phaseServing, phaseLeaving) {
+			d.leave()
+		}
+	case syscall.SIGTERM:
+		// Service managers send SIGTERM right after the lame duck signal.
+		if leaving {
+			d.log.Info("Ignored the signal: the lame duck ends the server, or an interrupt at once")
+		}
+		return leaving
+	default:
+		return false
+	}
+	return true
+}
+
+// leave starts lame duck mode, which eventually stops the node.
+func (d *daemon) leave() {
+	within := d.settings().Node.LameDuckDuration + shutdownTimeout
+	d.notifier.stopping("Sending clients to other servers", within)
+	d.leaving.Go(func() { // ends with the node
+		ctx, cancel := context.WithTimeout(context.Background(), within)
+		defer cancel()
+		switch err := d.node.LameDuck(ctx); {
+		case errors.Is(err, context.DeadlineExceeded):
+			d.log.Warn(shutdownTimeoutWarning)
+		case err != nil:
+			d.log.Error("The lame duck failed", "err", err)
+		}
+	})
+}
