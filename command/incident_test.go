@@ -2,6 +2,7 @@ package command
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -52,7 +53,11 @@ func TestPlannedStopIsNoError(t *testing.T) {
 // routes between dead servers.
 func TestMostServersFail(t *testing.T) {
 	servers := startMembers(t, 5)
-	servers[0].waitForLog("Connected to ")
+	// The log reports a failure only for a server whose connection it has reported.
+	for _, name := range []string{"b", "c", "d", "e"} {
+		connected := regexp.MustCompile(`Connected to .*\b` + name + `\b`)
+		eventually(t, name+" is connected", func() bool { return connected.MatchString(servers[0].err.String()) })
+	}
 	for _, s := range servers[1:] {
 		s.signal(syscall.SIGKILL)
 	}
