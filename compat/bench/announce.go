@@ -9,24 +9,22 @@ import (
 )
 
 const (
-	announceRest    = time.Second            // between the last SUB and the start of the new node
-	announcePoll    = 2 * time.Millisecond   // how often the new node is asked
-	announceTimeout = 30 * time.Second       // for all subscriptions to be known
-	arriveTimeout   = 10 * time.Second       // for the messages that prove it
-	arriveRest      = 100 * time.Millisecond // in which a second copy would come
+	announceDelay   = time.Second            // between the last SUB and the start of the new node
+	announcePoll    = 2 * time.Millisecond   // interval for polling the new node
+	announceTimeout = 30 * time.Second       // for the new node to learn all subscriptions
+	verifyTimeout   = 10 * time.Second       // for the verification messages
+	duplicateWait   = 100 * time.Millisecond // extra time for a duplicate to arrive
 )
 
-// announceOnce measures how long a new node takes to learn of the
-// subscriptions of another node's clients.
+// announceOnce measures how long a new node takes to learn the subscriptions of a peer's clients.
 //
-// The first node runs and has the clients. The clock starts just before the
-// second node's process does, which is told of the first by --routes, and
-// stops with the first answer of the second's /routez that counts all the
-// subscriptions. Every 2 ms it is asked; that is the error of the measurement,
-// and for both servers the same. Starting the process is part of the time: it
-// is what a cluster waits for when a node joins. Then the count is put to the
-// proof: a client of the second node publishes one message to every subject at
-// once, and each must arrive, once.
+// The first node is running and has the clients. The clock starts just before the second node's
+// process starts with a route to the first. It stops when the second node's /routez counts all
+// subscriptions. The 2 ms polling interval is the measurement error, and is the same for both
+// servers. Process startup is included, because a cluster waits for it when a node joins.
+//
+// To verify the count, a client of the second node then publishes one message to every subject.
+// Each message must arrive exactly once.
 func (b *bench) announceOnce(ctx context.Context, l launch, s scenario, res *rowResult) (sample, error) {
 	l.node = true
 	first, err := b.start(ctx, l)
@@ -40,7 +38,7 @@ func (b *bench) announceOnce(ctx context.Context, l launch, s scenario, res *row
 		return sample{}, err
 	}
 	defer h.close()
-	if err := rest(ctx, announceRest); err != nil {
+	if err := sleep(ctx, announceDelay); err != nil {
 		return sample{}, err
 	}
 
@@ -55,7 +53,7 @@ func (b *bench) announceOnce(ctx context.Context, l launch, s scenario, res *row
 	return sample{}, err
 }
 
-// announceTo starts the new node; retry tells that it ended by itself.
+// announceTo starts the new node and measures it. retry is true if the node exited unexpectedly.
 func (b *bench) announceTo(ctx context.Context, l launch, subs int, h *holder) (r sample, retry bool, err error) {
 	first := l.peers[0]
 	used, before := ownCPU(), readMachine(l.peers)
@@ -68,7 +66,7 @@ func (b *bench) announceTo(ctx context.Context, l launch, subs int, h *holder) (
 	if err := awaitSubs(ctx, second, subs); err != nil {
 		last, dead := second.dead()
 		if dead {
-			err = fmt.Errorf("%s does not start: %w; its last words: %s", l.name, err, last)
+			err = fmt.Errorf("%s does not start: %w; last log line: %s", l.name, err, last)
 		}
 		return r, dead, err
 	}
@@ -81,15 +79,15 @@ func (b *bench) announceTo(ctx context.Context, l launch, subs int, h *holder) (
 	}
 	r.Steal, r.Other = before.until(after, ownCPU()-used)
 
-	return r, false, h.prove(ctx, second)
+	return r, false, h.verify(ctx, second)
 }
 
-// awaitSubs returns when the new node knows so many subscriptions.
+// awaitSubs waits until the node knows at least want subscriptions.
 func awaitSubs(ctx context.Context, s *server, want int) error {
 	deadline := time.Now().Add(announceTimeout)
 	got := "no answer"
 	for time.Now().Before(deadline) {
-		// No answer means that it does not listen yet.
+		// An error means that the node is not listening yet.
 		if r, err := s.routez(ctx); err == nil {
 			n := r.clientSubs()
 			if n >= want {
@@ -98,16 +96,16 @@ func awaitSubs(ctx context.Context, s *server, want int) error {
 			got = fmt.Sprintf("%d subscriptions", n)
 		}
 		if _, dead := s.dead(); dead {
-			return errors.New("it ended")
+			return errors.New("the process exited")
 		}
-		if err := rest(ctx, announcePoll); err != nil {
+		if err := sleep(ctx, announcePoll); err != nil {
 			return err
 		}
 	}
 	return &faultError{server: s.name, kind: "lost", text: fmt.Sprintf("a new node shows %s after %v, not %d", got, announceTimeout, want)}
 }
 
-func rest(ctx context.Context, d time.Duration) error {
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()

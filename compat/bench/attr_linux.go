@@ -2,8 +2,7 @@ package main
 
 import "syscall"
 
-// endWithParent makes the kernel end a child when this program dies, however
-// that happens.
+// endWithParent makes the kernel kill a child when this program exits for any reason.
 func endWithParent() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }

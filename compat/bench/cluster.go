@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	meshTimeout = 20 * time.Second
-	meshCalm    = 300 * time.Millisecond // how long a mesh must stay as it is to count as formed
-	meshPoll    = 20 * time.Millisecond
+	meshTimeout    = 20 * time.Second
+	meshStableTime = 300 * time.Millisecond // how long the routes must stay unchanged
+	meshPoll       = 20 * time.Millisecond
 )
 
-// cluster is the servers that one row uses: a single one, or the nodes of a
-// full mesh. The load generator publishes at the first.
+// cluster holds the servers of one row: a single server or a full mesh. The load generator publishes to the
+// first.
 type cluster []*server
 
 func (c cluster) name() string { return c[0].name }
@@ -38,11 +38,9 @@ func (c cluster) routeURLs() string {
 	return strings.Join(urls, ",")
 }
 
-// startCluster runs n servers of one kind. A single one is no node of
-// anything; several have their default configuration besides the addresses,
-// and each is told of all that run already. That makes the same full mesh as
-// telling everybody of everybody, but no two nodes dial each other at the same
-// time, and nothing is left to be tried again while the load runs.
+// startCluster starts n servers of one kind. A single server has no cluster port. Cluster nodes use default
+// settings, and each gets routes to the nodes started before it. That gives a full mesh without simultaneous
+// dials, and leaves no retries pending during the measurement.
 func (b *bench) startCluster(ctx context.Context, l launch, n int) (cluster, error) {
 	var c cluster
 	for range n {
@@ -61,7 +59,7 @@ func (b *bench) startCluster(ctx context.Context, l launch, n int) (cluster, err
 	return c, nil
 }
 
-// routez is what /routez shows and this program needs. Both servers have it.
+// routez is the part of /routez that the benchmark uses. Both servers provide it.
 type routez struct {
 	Routes []struct {
 		RemoteID string `json:"remote_id"`
@@ -70,8 +68,8 @@ type routez struct {
 	} `json:"routes"`
 }
 
-// pages fetches the servers' HTTP pages; they are local and answer at once.
-var pages = &http.Client{Timeout: 5 * time.Second}
+// monitorClient fetches the monitoring endpoints, which are local and fast.
+var monitorClient = &http.Client{Timeout: 5 * time.Second}
 
 func (s *server) routez(ctx context.Context) (routez, error) {
 	var r routez
@@ -79,7 +77,7 @@ func (s *server) routez(ctx context.Context) (routez, error) {
 	if err != nil {
 		return r, err
 	}
-	res, err := pages.Do(req)
+	res, err := monitorClient.Do(req)
 	if err != nil {
 		return r, err
 	}
@@ -93,7 +91,7 @@ func (s *server) routez(ctx context.Context) (routez, error) {
 	return r, nil
 }
 
-// peers counts the other nodes that there are routes to.
+// peers counts the distinct peers.
 func (r routez) peers() int {
 	ids := map[string]bool{}
 	for _, route := range r.Routes {
@@ -102,9 +100,8 @@ func (r routez) peers() int {
 	return len(ids)
 }
 
-// clientSubs is how many subscriptions of the peers' clients are known. What
-// nats-server itself subscribes to is in its system account, which has a route
-// of its own.
+// clientSubs counts the known subscriptions of the peers' clients. It skips the system account's route, which
+// carries nats-server's internal subscriptions.
 func (r routez) clientSubs() int {
 	n := 0
 	for _, route := range r.Routes {
@@ -115,9 +112,8 @@ func (r routez) clientSubs() int {
 	return n
 }
 
-// awaitMesh returns when every node has routes to all others and their number
-// has been the same for a while: nats-server makes several to each peer, one
-// after the other.
+// awaitMesh waits until every node has routes to all others and the number of routes is stable. nats-server
+// opens several routes to each peer, one after another.
 func (c cluster) awaitMesh(ctx context.Context) error {
 	if len(c) == 1 {
 		return nil
@@ -132,7 +128,7 @@ func (c cluster) awaitMesh(ctx context.Context) error {
 		if now != state || !complete {
 			state, since = now, time.Now()
 		}
-		if time.Since(since) > meshCalm {
+		if time.Since(since) > meshStableTime {
 			return nil
 		}
 		select {
@@ -144,7 +140,7 @@ func (c cluster) awaitMesh(ctx context.Context) error {
 	return fmt.Errorf("%s: no full mesh within %v, routes to peers of each node:%s", c.name(), meshTimeout, state)
 }
 
-// mesh describes the routes of all nodes and tells whether none is missing.
+// mesh describes the routes of all nodes and reports whether the mesh is complete.
 func (c cluster) mesh(ctx context.Context) (state string, complete bool, err error) {
 	complete = true
 	for _, s := range c {

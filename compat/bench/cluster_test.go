@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// serveRoutez is a node whose /routez shows one page after the other, the
-// last one for ever.
+// serveRoutez returns a fake node whose /routez serves the pages in order and then repeats the last.
 func serveRoutez(t *testing.T, pages ...string) (*server, *atomic.Int32) {
 	t.Helper()
 	asked := &atomic.Int32{}
@@ -41,13 +40,13 @@ func TestAwaitMesh(t *testing.T) {
 	if err := (cluster{a, b}).awaitMesh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// A look takes long on a busy machine, and then there are few.
-	if took := time.Since(began); asked.Load() < 5 || took < meshCalm {
-		t.Errorf("satisfied after %d looks in %v, before the routes were at rest", asked.Load(), took)
+	// Expect only a few polls, because each is slow on a busy machine.
+	if took := time.Since(began); asked.Load() < 5 || took < meshStableTime {
+		t.Errorf("returned after %d polls in %v, before the routes were stable", asked.Load(), took)
 	}
 }
 
-// What the system account of nats-server subscribes to is not counted.
+// Subscriptions of nats-server's system account are not counted.
 func TestClientSubs(t *testing.T) {
 	t.Parallel()
 	var r routez
@@ -93,23 +92,23 @@ func TestLoadgenPorts(t *testing.T) {
 	}
 }
 
-// The proof behind "announced" must find every wrong delivery.
+// The verification of the announce row must detect every delivery fault.
 func TestHolder(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ spoil, want string }{
+	for _, c := range []struct{ fault, want string }{
 		{"", ""}, {"double", "duplicate"}, {"change", "corrupt"}, {"lose", "lost"},
 	} {
-		t.Run(c.spoil, func(t *testing.T) {
+		t.Run(c.fault, func(t *testing.T) {
 			t.Parallel()
-			b := &fakeBroker{spoil: c.spoil}
+			b := &fakeBroker{fault: c.fault}
 			first, second := b.listen(t), b.listen(t)
 			h, err := hold(first, 1000)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer h.close()
-			h.patience = 2 * time.Second
-			err = h.prove(t.Context(), second)
+			h.timeout = 2 * time.Second
+			err = h.verify(t.Context(), second)
 			var bad *faultError
 			switch {
 			case c.want == "" && err != nil:
@@ -126,8 +125,8 @@ func TestHolder(t *testing.T) {
 	}
 }
 
-// Rows over several nodes are left out of the headline, which is about single
-// servers, and have the bars that the project set.
+// Cluster rows are not part of the headline, which covers single servers. Only the relay and announce rows
+// have targets.
 func TestMeshRows(t *testing.T) {
 	t.Parallel()
 	seen := 0
@@ -139,10 +138,10 @@ func TestMeshRows(t *testing.T) {
 		if s.headline() {
 			t.Errorf("%s counts in the headline", s.name)
 		}
-		withBar := strings.HasPrefix(s.name, "relay, ") || s.kind == announce
-		for _, f := range s.figures() {
-			if !withBar && f.bar != (bar{}) {
-				t.Errorf("%s has a bar for %s", s.name, f.key)
+		hasTarget := strings.HasPrefix(s.name, "relay, ") || s.kind == announce
+		for _, f := range s.metrics() {
+			if !hasTarget && f.target != (target{}) {
+				t.Errorf("%s has a target for %s", s.name, f.key)
 			}
 		}
 	}
@@ -151,8 +150,7 @@ func TestMeshRows(t *testing.T) {
 	}
 }
 
-// announced makes an announcement row that took so many times nats-server's
-// time.
+// announced returns an announce row in which shoal took ratio times as long as nats-server.
 func announced(ratio float64) *rowResult {
 	for _, s := range scenarios {
 		if s.kind == announce {

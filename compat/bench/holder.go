@@ -19,26 +19,24 @@ const (
 	replyTimeout = 60 * time.Second
 )
 
-// holder is some client connections with many subscriptions, each to a subject
-// of its own. It counts what arrives there.
+// holder holds many subscriptions to distinct subjects on a few connections, and counts their messages.
 type holder struct {
-	server   string
-	patience time.Duration // for the messages of prove
-	conns    []net.Conn
-	readers  sync.WaitGroup
-	got      []atomic.Int32 // messages per subject
-	total    atomic.Int64
-	wrong    atomic.Pointer[faultError] // the first thing that should not have come
+	server     string
+	timeout    time.Duration // for the messages of verify
+	conns      []net.Conn
+	readers    sync.WaitGroup
+	got        []atomic.Int32 // messages per subject
+	total      atomic.Int64
+	firstFault atomic.Pointer[faultError] // the first delivery fault
 }
 
-// holdSubject is what subscription i asks for, the same as in the load
-// generator's rows about memory.
+// holdSubject returns the subject of subscription i. The load generator's memory rows use the same subjects.
 func holdSubject(i int) string { return fmt.Sprintf("region.%03d.device.%07d.status", i*7%1000, i) }
 
-// hold subscribes n times at the server and returns when it has answered
-// behind the last one. The caller must close the holder.
+// hold creates n subscriptions and waits until the server has processed them. The caller must close the
+// holder.
 func hold(s *server, n int) (*holder, error) {
-	h := &holder{server: s.name, patience: arriveTimeout, got: make([]atomic.Int32, n)}
+	h := &holder{server: s.name, timeout: verifyTimeout, got: make([]atomic.Int32, n)}
 	pongs := make(chan error, holderConns)
 	for k := range holderConns {
 		c, err := dialServer(s)
@@ -81,7 +79,7 @@ func (h *holder) close() {
 	h.readers.Wait()
 }
 
-// dialServer connects as a client and introduces itself.
+// dialServer connects as a client and sends CONNECT.
 func dialServer(s *server) (net.Conn, error) {
 	c, err := net.DialTimeout("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(s.port)), replyTimeout)
 	if err != nil {
@@ -94,8 +92,8 @@ func dialServer(s *server) (net.Conn, error) {
 	return c, nil
 }
 
-// read handles one connection until it is closed. The first PONG, or what
-// came in its place, goes to pongs.
+// read handles one connection until it is closed. It sends nil to pongs on the first PONG, or the error that
+// occurs before it.
 func (h *holder) read(c net.Conn, pongs chan<- error) {
 	in := bufio.NewReaderSize(c, 1<<16)
 	for waiting := true; ; {
@@ -131,7 +129,7 @@ func (h *holder) message(in *bufio.Reader, line string) error {
 	if err != nil || i < 0 || i >= len(h.got) || f[0] != holdSubject(i) {
 		return h.fault("corrupt", fmt.Sprintf("subscription %s got subject %s", f[1], f[0]))
 	}
-	payload := make([]byte, len(f[1])+2) // the number again
+	payload := make([]byte, len(f[1])+2) // the payload repeats the subscription ID
 	if f[2] != strconv.Itoa(len(f[1])) {
 		return h.fault("corrupt", fmt.Sprintf("a payload of %s bytes on %s", f[2], f[0]))
 	}
@@ -150,17 +148,16 @@ func (h *holder) message(in *bufio.Reader, line string) error {
 
 func (h *holder) fault(kind, text string) error {
 	err := &faultError{server: h.server, kind: kind, text: text}
-	h.wrong.CompareAndSwap(nil, err)
+	h.firstFault.CompareAndSwap(nil, err)
 	return err
 }
 
-// prove publishes one message for every subscription through another node, as
-// soon as that takes clients, and returns a *faultError when not every one
-// arrives exactly once. It can be used once.
-func (h *holder) prove(ctx context.Context, s *server) error {
+// verify publishes one message per subscription through another node, as soon as that node accepts clients.
+// It returns a *faultError unless each message arrives exactly once. Call it only once.
+func (h *holder) verify(ctx context.Context, s *server) error {
 	c, err := dialServer(s)
 	for end := time.Now().Add(startTimeout); err != nil && time.Now().Before(end); c, err = dialServer(s) {
-		if err := rest(ctx, time.Millisecond); err != nil {
+		if err := sleep(ctx, time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -176,20 +173,20 @@ func (h *holder) prove(ctx context.Context, s *server) error {
 	if err := out.Flush(); err != nil {
 		return h.fault("closed", "publishing through the new node: "+err.Error())
 	}
-	end := time.Now().Add(h.patience)
-	for h.total.Load() < int64(len(h.got)) && h.wrong.Load() == nil && time.Now().Before(end) {
-		if err := rest(ctx, time.Millisecond); err != nil {
+	end := time.Now().Add(h.timeout)
+	for h.total.Load() < int64(len(h.got)) && h.firstFault.Load() == nil && time.Now().Before(end) {
+		if err := sleep(ctx, time.Millisecond); err != nil {
 			return err
 		}
 	}
-	if err := rest(ctx, arriveRest); err != nil {
+	if err := sleep(ctx, duplicateWait); err != nil {
 		return err
 	}
-	if wrong := h.wrong.Load(); wrong != nil {
+	if wrong := h.firstFault.Load(); wrong != nil {
 		return wrong
 	}
 	if n := h.total.Load(); n < int64(len(h.got)) {
-		return h.fault("lost", fmt.Sprintf("%d of %d messages through the new node arrived, which it said it had the interest for", n, len(h.got)))
+		return h.fault("lost", fmt.Sprintf("%d of %d messages through the new node arrived, although it reported all subscriptions", n, len(h.got)))
 	}
 	return nil
 }

@@ -15,20 +15,20 @@ import (
 	"time"
 )
 
-// The load generator's source. It lies in its own directory because the go
+// The load generator's source. It is in a separate directory because the go
 // command does not accept C files in a package without cgo.
 //
 //go:embed loadgen/*.c loadgen/*.h
 var loadgenSource embed.FS
 
-// loadgenExtra is how long a run may take besides its measured seconds:
-// connecting, subscribing, the wait for a lost message.
+// loadgenExtra is the time allowed beyond the measured duration, for connecting, subscribing and waiting for
+// lost messages.
 const loadgenExtra = 150 * time.Second
 
 // faultExit is the load generator's exit status when the server is at fault.
 const faultExit = 3
 
-// sample is what one run of the load generator found out.
+// sample is the result of one run of the load generator.
 type sample struct {
 	Mode          string  `json:"mode"`
 	Sent          int64   `json:"sent"`
@@ -53,17 +53,16 @@ type sample struct {
 	Fault string `json:"fault,omitempty"`
 	Error string `json:"error,omitempty"`
 
-	// Of the whole machine meanwhile, in cores.
+	// CPU cores taken by the hypervisor and by other programs during the run.
 	Steal float64 `json:"steal_cores"`
 	Other float64 `json:"other_cores"`
 }
 
-// cpuPer is the CPU time of the server, or of all nodes together, in
-// microseconds per delivered message, which is also CPU seconds per million of
-// them.
+// cpuPer returns the CPU time of all servers in microseconds per delivered message. This equals CPU seconds
+// per million messages.
 func (s sample) cpuPer() float64 { return float64(s.CPU) / 1e3 / float64(max(s.Delivered, 1)) }
 
-// faultError says that a server did not deliver as it must.
+// faultError reports incorrect delivery by a server.
 type faultError struct {
 	server string
 	kind   string
@@ -112,8 +111,7 @@ func (b *bench) buildLoadgen(ctx context.Context) error {
 	return nil
 }
 
-// load runs the load generator against one server or a mesh of several. A
-// fault of a server comes back as *faultError.
+// load runs the load generator against a server or a mesh. It returns a *faultError if a server is at fault.
 func (b *bench) load(ctx context.Context, c cluster, seconds float64, args []string) (sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(seconds*float64(time.Second))+loadgenExtra)
 	defer cancel()

@@ -17,23 +17,22 @@ import (
 	"time"
 )
 
-// fakeBroker is the smallest broker that the load generator can talk to, with
-// a choice of misbehaviour. It handles one connection at a time per lock and
-// is of no use for measuring.
+// fakeBroker is a minimal broker that can inject a delivery fault. One lock serializes all connections, so it
+// is useless for measurements.
 type fakeBroker struct {
-	spoil string        // what it does to the 500th message, "" = nothing
-	late  time.Duration // how long after SUB a subscription begins to get messages
+	fault    string        // the fault for the 500th delivery, or "" for none
+	subDelay time.Duration // delay until a new subscription receives messages
 
 	mu     sync.Mutex
 	subs   []*fakeSub
 	count  int
-	held   func()   // a delivery kept back by "swap" ...
-	heldOf *fakeSub // ... until the next one to the same subscriber
-	next   int      // queue member
+	held   func()   // the delivery that "swap" postpones
+	heldOf *fakeSub // the subscription whose next delivery releases held
+	next   int      // round-robin counter for queue members
 	ports  map[int]*portUse
 }
 
-// portUse is what was asked for at one of the ports.
+// portUse counts the commands received on one port.
 type portUse struct{ subs, pubs int }
 
 type fakeSub struct {
@@ -44,15 +43,15 @@ type fakeSub struct {
 	from    time.Time
 }
 
-const spoilAt = 500
+const faultAt = 500
 
 // serveFake starts a broker that ends with the test.
-func serveFake(t *testing.T, spoil string) *server {
+func serveFake(t *testing.T, fault string) *server {
 	t.Helper()
-	return (&fakeBroker{spoil: spoil}).listen(t)
+	return (&fakeBroker{fault: fault}).listen(t)
 }
 
-// listen opens one more port of the broker. Several look like a mesh.
+// listen opens another port. The load generator sees several ports as a mesh.
 func (b *fakeBroker) listen(t *testing.T) *server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -75,7 +74,7 @@ func (b *fakeBroker) listen(t *testing.T) *server {
 			wg.Go(func() { b.serve(c, use) })
 		}
 	})
-	// The load generator has ended when the test ends, so all connections have.
+	// The load generator has exited by then, so all connections are closed.
 	t.Cleanup(func() { l.Close(); wg.Wait() })
 	return &server{
 		name: "fake", port: port, exited: make(chan struct{}),
@@ -97,7 +96,7 @@ func (b *fakeBroker) serve(c net.Conn, use *portUse) {
 		case f[0] == "PING":
 			fmt.Fprint(c, "PONG\r\n")
 		case f[0] == "SUB":
-			s := &fakeSub{conn: c, pattern: strings.Split(f[1], "."), sid: f[len(f)-1], from: time.Now().Add(b.late)}
+			s := &fakeSub{conn: c, pattern: strings.Split(f[1], "."), sid: f[len(f)-1], from: time.Now().Add(b.subDelay)}
 			if len(f) == 4 {
 				s.queue = f[2]
 			}
@@ -129,7 +128,7 @@ func matches(pattern []string, subject string) bool {
 	return true
 }
 
-// publish delivers one message, spoiling the 500th delivery.
+// publish delivers one message and injects the fault into the 500th delivery.
 func (b *fakeBroker) publish(use *portUse, subject string, rest []string, payload []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -137,7 +136,7 @@ func (b *fakeBroker) publish(use *portUse, subject string, rest []string, payloa
 	var to, queue []*fakeSub
 	for _, s := range b.subs {
 		switch {
-		case !matches(s.pattern, subject) || b.late > 0 && time.Now().Before(s.from):
+		case !matches(s.pattern, subject) || b.subDelay > 0 && time.Now().Before(s.from):
 		case s.queue != "":
 			queue = append(queue, s)
 		default:
@@ -160,8 +159,8 @@ func (b *fakeBroker) publish(use *portUse, subject string, rest []string, payloa
 
 func (b *fakeBroker) deliver(s *fakeSub, msg string, payload []byte) {
 	send := func() { fmt.Fprint(s.conn, msg) }
-	if b.count == spoilAt {
-		switch b.spoil {
+	if b.count == faultAt {
+		switch b.fault {
 		case "lose":
 			return
 		case "double":
@@ -217,14 +216,14 @@ func testBench(t *testing.T) *bench {
 	return &bench{dir: dir, loadgen: dir + "/loadgen", log: io.Discard}
 }
 
-// Every wrong delivery must be found, and a right one must pass in spite of
-// PINGs between the messages.
+// The load generator must detect every delivery fault, and accept correct delivery with PINGs between the
+// messages.
 func TestLoadgenFindsFaults(t *testing.T) {
 	b := testBench(t)
 	for _, c := range []struct {
 		args  string
-		spoil string
-		want  string // kinds of fault, separated by |; "" = the run passes
+		fault string
+		want  string // acceptable fault kinds, separated by |; "" if the run must pass
 	}{
 		{"flood --count 2000", "", ""},
 		{"flood --count 2000 --subs 3 --diffsids", "", ""},
@@ -267,13 +266,13 @@ func TestLoadgenFindsFaults(t *testing.T) {
 		{"request --rate 2000", "lose", "lost"},
 		{"request --rate 2000", "double", "duplicate"},
 	} {
-		t.Run(c.args+" "+c.spoil, func(t *testing.T) {
+		t.Run(c.args+" "+c.fault, func(t *testing.T) {
 			t.Parallel()
-			r, err := b.load(t.Context(), cluster{serveFake(t, c.spoil)}, 0.5, append(strings.Fields(c.args), "--patience", "2"))
+			r, err := b.load(t.Context(), cluster{serveFake(t, c.fault)}, 0.5, append(strings.Fields(c.args), "--patience", "2"))
 			var bad *faultError
 			switch {
 			case c.want == "" && err != nil:
-				t.Fatalf("a right delivery failed: %v", err)
+				t.Fatalf("correct delivery was rejected: %v", err)
 			case c.want == "" && (r.Sent == 0 || r.Delivered == 0):
 				t.Fatalf("nothing was measured: %+v", r)
 			case c.want == "":
@@ -286,7 +285,7 @@ func TestLoadgenFindsFaults(t *testing.T) {
 	}
 }
 
-// The counts must be exact, PINGs left out.
+// The message counts must be exact and must not include PINGs.
 func TestLoadgenCounts(t *testing.T) {
 	b := testBench(t)
 	for _, mode := range []string{"flood", "verify"} {
@@ -300,14 +299,14 @@ func TestLoadgenCounts(t *testing.T) {
 	}
 }
 
-// With several servers, publishers and subscribers are apart, and what is
-// published before the interest has arrived must not count as lost.
+// In a mesh, publishers and subscribers use different servers. Messages published before the interest has
+// propagated must not count as lost.
 func TestLoadgenMesh(t *testing.T) {
 	b := testBench(t)
 	for _, c := range []struct {
 		args  string
 		late  time.Duration
-		spoil string
+		fault string
 		want  string // kind of fault
 		subs  [3]int
 	}{
@@ -321,9 +320,9 @@ func TestLoadgenMesh(t *testing.T) {
 		{"verify --count 2000 --subs 4", 0, "double", "duplicate", [3]int{}},
 		{"flood --count 2000 --subs 4", time.Hour, "", "lost", [3]int{}},
 	} {
-		t.Run(fmt.Sprint(c.args, c.late, c.spoil), func(t *testing.T) {
+		t.Run(fmt.Sprint(c.args, c.late, c.fault), func(t *testing.T) {
 			t.Parallel()
-			f := &fakeBroker{late: c.late, spoil: c.spoil}
+			f := &fakeBroker{subDelay: c.late, fault: c.fault}
 			mesh := cluster{f.listen(t), f.listen(t), f.listen(t)}
 			r, err := b.load(t.Context(), mesh, 0.5, append(strings.Fields(c.args), "--patience", "2"))
 			var bad *faultError
@@ -333,7 +332,7 @@ func TestLoadgenMesh(t *testing.T) {
 			case c.want != "":
 				return
 			case err != nil:
-				t.Fatalf("a right delivery failed: %v", err)
+				t.Fatalf("correct delivery was rejected: %v", err)
 			}
 			f.mu.Lock()
 			defer f.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 // programs at a hundredth of a second.
 const tick = 10 * time.Millisecond
 
-// snapshot is what the whole machine and some servers have used so far.
+// snapshot holds the CPU time used so far by the machine and by the servers.
 type snapshot struct {
 	at     time.Time
 	busy   time.Duration // all processors: user, nice, system, interrupts
@@ -36,7 +36,7 @@ func readMachine(servers cluster) snapshot {
 	}
 	for _, srv := range servers {
 		if text, err := os.ReadFile(procFile(srv.pid(), "stat")); err == nil {
-			// The command's name may hold blanks; fields count from its end.
+			// The command name may contain spaces, so count the fields after it.
 			f := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 			s.server += ticks(f, 11) + ticks(f, 12)
 		}
@@ -46,7 +46,7 @@ func readMachine(servers cluster) snapshot {
 
 func procFile(pid int, name string) string { return filepath.Join("/proc", strconv.Itoa(pid), name) }
 
-// peakRSS is the greatest memory that a process has had so far, in KiB.
+// peakRSS returns the peak resident memory of a process in KiB.
 func peakRSS(pid int) int64 {
 	text, err := os.ReadFile(procFile(pid, "status"))
 	if err != nil {
@@ -80,7 +80,7 @@ func (s snapshot) until(t snapshot, client time.Duration) (steal, other float64)
 	return (t.steal - s.steal).Seconds() / wall, max(rest.Seconds()/wall, 0)
 }
 
-// describeMachine is the line that says where the figures come from.
+// describeMachine returns one line with the hardware and software versions.
 func describeMachine(root string) string {
 	model := "unknown processor"
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {

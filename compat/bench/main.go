@@ -1,26 +1,3 @@
-// Command bench measures shoal and nats-server side by side on one machine
-// and prints the ratios.
-//
-// Both servers run with their default configuration on free loopback ports.
-// A small load generator written in C (see the loadgen directory) talks to
-// them over raw TCP, in turn: one warm-up pair that is not counted, then
-// pairs in the order A B, B A, A B and so on. For every pair the ratio
-// shoal/nats-server is taken; the table shows the medians of the pair ratios
-// with their quartiles. Before a row is measured, both servers must pass it
-// once in a mode that checks every single message: no ratio is printed for a
-// server that loses, doubles, reorders or changes messages.
-//
-// Rows over several nodes start a full mesh of each kind, also with its
-// defaults, and count the CPU time and memory of all nodes together. The load
-// generator publishes at the first node and receives at the others; it begins
-// when probes on the very subject arrive everywhere. The row about
-// announcements is described at announceOnce.
-//
-// Usage: scripts/bench [--quick] [--only REGEXP] [--pairs N] [--json]
-// [--shoal BIN] [--nats BIN]; see --help.
-//
-// Exit status: 0 all floors met, 1 the benchmark could not run, 2 wrong
-// usage, 3 a floor was missed, 4 a server delivered wrongly.
 package main
 
 import (
@@ -46,7 +23,7 @@ const (
 	exitDelivery = 4
 )
 
-// options are the command line.
+// options holds the command-line flags.
 type options struct {
 	quick bool
 	json  bool
@@ -59,8 +36,8 @@ type options struct {
 	root  string
 }
 
-// The main goroutine starts all children and stays on the main thread: the
-// children are told to end with the thread that started them.
+// Lock the main goroutine to the main thread. It starts all children, and each child dies with the thread
+// that started it.
 func init() { runtime.LockOSThread() }
 
 func main() {
@@ -84,15 +61,14 @@ func main() {
 const usage = `Usage: bench [options]
 
 Measures shoal and nats-server in turn on this machine and prints the ratios.
---list names the rows. Those that tell a number of nodes run over a full mesh
-of each kind: messages and requests enter at the first node, subscribers and
-responders are at the others, and CPU and memory are those of all nodes. "100k
-subscriptions announced" is the time from the start of a second node's process
-until its /routez counts all that the first node's clients subscribe to, which
-is then proved with a message for each.
+--list prints the row names. A row with a node count runs on a full mesh:
+publishers and requesters use the first node, subscribers and responders use the
+others, and CPU and memory are totals for all nodes. "100k subscriptions
+announced" is the time from the start of a second node until its /routez counts
+all subscriptions of the first. One message per subscription verifies the count.
 
 Exit status: 0 all floors met, 1 the benchmark could not run, 2 wrong usage,
-3 a floor was missed, 4 a server delivered wrongly.
+3 a floor was missed, 4 a server had a delivery fault.
 
 `
 
@@ -102,7 +78,7 @@ func parseFlags(args []string) (options, error) {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.BoolVar(&o.quick, "quick", false, "seven rows, three pairs, about two minutes")
 	fs.BoolVar(&o.json, "json", false, "one JSON line per row on stdout instead of the table")
-	fs.BoolVar(&o.list, "list", false, "print the names of the rows and end")
+	fs.BoolVar(&o.list, "list", false, "print the names of the rows and exit")
 	fs.StringVar(&only, "only", "", "measure only the rows whose name matches this `regexp`")
 	fs.IntVar(&o.pairs, "pairs", 0, "counted pairs per row (5; 3 with --quick)")
 	fs.IntVar(&o.procs, "procs", runtime.NumCPU(), "GOMAXPROCS of every server")
@@ -137,7 +113,7 @@ func parseFlags(args []string) (options, error) {
 	return o, nil
 }
 
-// run does everything and returns the exit status.
+// run runs the benchmark and returns the exit status.
 func run(ctx context.Context, opts options) (int, error) {
 	rows := selectRows(opts)
 	if opts.list {

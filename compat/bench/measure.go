@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	fullSeconds   = 2.0  // of a measured run, at least
+	fullSeconds   = 2.0  // minimum length of a measured run
 	quickSeconds  = 0.7  // the same with --quick
 	minCPU        = 0.3  // CPU seconds that a server must use in a run
-	maxStretch    = 4    // a run is made at most so many times longer for that
-	verifySeconds = 0.4  // of sending in the run that checks every message
-	noiseLimit    = 0.15 // a row with more noise than this is marked
-	clientLimit   = 0.90 // cores of one of the load generator's threads
+	maxStretch    = 4    // largest factor by which a run is extended to reach minCPU
+	verifySeconds = 0.4  // length of the run that checks every message
+	maxNoise      = 0.15 // a row with more noise than this is marked
+	maxClientCPU  = 0.90 // a row is client-bound if a load generator thread uses more of a core
 )
 
-// bench holds what all rows share.
+// bench holds the state shared by all rows.
 type bench struct {
 	opts    options
 	dir     string // binaries and server logs, removed at the end
@@ -28,10 +28,10 @@ type bench struct {
 	starts  int
 
 	secure    bool   // the load generator can use TLS
-	tlsConfig string // that servers get for it
+	tlsConfig string // server configuration for the TLS rows
 }
 
-// pair is the two servers of a row, or their samples.
+// Indexes of the two servers in a pair.
 const (
 	iShoal = 0
 	iNats  = 1
@@ -39,8 +39,8 @@ const (
 
 var names = [2]string{"shoal", "nats-server"}
 
-// measure runs one row. A server that delivers wrongly makes the row invalid
-// and is no error; err means that the benchmark cannot go on.
+// measure runs one row. A delivery fault makes the row invalid but is not an error. An error means that the
+// benchmark cannot continue.
 func (b *bench) measure(ctx context.Context, s scenario) (*rowResult, error) {
 	res := &rowResult{scenario: s, versions: map[string]string{}}
 	var err error
@@ -88,8 +88,7 @@ func (b *bench) measureFlow(ctx context.Context, s scenario, res *rowResult) err
 	if b.opts.quick {
 		seconds = quickSeconds
 	}
-	// The warm-up also shows how long a run has to be for the slower spender
-	// to use enough CPU time.
+	// The warm-up also shows how long a run must be for both servers to use minCPU.
 	stretch := 1.0
 	for _, srv := range servers {
 		r, err := b.load(ctx, srv, seconds, s.args)
@@ -113,9 +112,8 @@ func (b *bench) measureFlow(ctx context.Context, s scenario, res *rowResult) err
 	return nil
 }
 
-// measureFresh uses new servers for every run: one that has given memory back
-// to itself would show less growth the second time, and one that has been
-// told of subscriptions has the room for them.
+// measureFresh starts new servers for every run. A reused server would recycle freed memory and already have
+// space for the subscriptions.
 func (b *bench) measureFresh(ctx context.Context, s scenario, res *rowResult, once onceFunc) error {
 	bins := [2]string{b.shoal, b.nats}
 	for k := range b.opts.pairs {
@@ -132,7 +130,7 @@ func (b *bench) measureFresh(ctx context.Context, s scenario, res *rowResult, on
 	return nil
 }
 
-// onceFunc makes one run of a row with servers of its own.
+// onceFunc starts new servers and performs one run of a row.
 type onceFunc func(ctx context.Context, l launch, s scenario, res *rowResult) (sample, error)
 
 func (b *bench) memoryOnce(ctx context.Context, l launch, s scenario, res *rowResult) (sample, error) {
@@ -149,8 +147,7 @@ func (b *bench) memoryOnce(ctx context.Context, l launch, s scenario, res *rowRe
 	return r, err
 }
 
-// order alternates, so that a machine that gets slower or faster meanwhile
-// favours neither.
+// order alternates the servers, so that a drift in machine speed favours neither.
 func order(pair int) [2]int {
 	if pair%2 == 0 {
 		return [2]int{iNats, iShoal}

@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// The headline: the geometric mean of the CPU ratio.
-var headlineBar = bar{goal: 0.25, floor: 0.40}
+// headlineTarget is the target for the geometric mean of the CPU ratios.
+var headlineTarget = target{goal: 0.25, floor: 0.40}
 
-// report is the whole run.
+// report holds the results of all rows.
 type report struct {
 	machine  string
 	opts     options
@@ -20,9 +20,8 @@ type report struct {
 	rows     []*rowResult
 }
 
-// headline is the geometric mean of the CPU ratio over the rows of small and
-// middle-sized messages, how many of them were measured, and how many there
-// are.
+// headline returns the geometric mean of the CPU ratios of the headline rows, and the measured and total
+// numbers of those rows.
 func (r *report) headline() (mean float64, measured, all int) {
 	var v []float64
 	for _, row := range r.rows {
@@ -38,7 +37,7 @@ func (r *report) headline() (mean float64, measured, all int) {
 	return geomean(v), len(v), all
 }
 
-// verdict is the exit status and, when it is not 0, why.
+// verdict returns the exit status and the reason for a nonzero status.
 func (r *report) verdict() (int, error) {
 	var wrong, under []string
 	for _, row := range r.rows {
@@ -49,7 +48,7 @@ func (r *report) verdict() (int, error) {
 			under = append(under, fmt.Sprintf("%s (%s)", row.scenario.name, strings.Join(keys, ", ")))
 		}
 	}
-	if mean, n, all := r.headline(); n == all && headlineBar.grade(mean, false) == missed {
+	if mean, n, all := r.headline(); n == all && headlineTarget.grade(mean, false) == missed {
 		under = append(under, "headline")
 	}
 	switch {
@@ -61,7 +60,7 @@ func (r *report) verdict() (int, error) {
 	return exitOK, nil
 }
 
-// write prints the tables. They are Markdown, so that they can be kept.
+// write prints the tables as Markdown.
 func (r *report) write(w io.Writer) error {
 	out := bufio.NewWriter(w)
 	fmt.Fprintf(out, "\nshoal %s against nats-server %s: %s\n", r.versions[names[iShoal]], r.versions[names[iNats]], r.machine)
@@ -76,11 +75,11 @@ func (r *report) write(w io.Writer) error {
 		case !row.valid():
 			flow.add(row.scenario.name, "INVALID: "+row.fault.Error())
 		case row.scenario.kind == memory:
-			mem.add(append(append([]string{row.scenario.name}, row.memoryCells()...), strings.Join(row.marks(), ", "))...)
+			mem.add(append(append([]string{row.scenario.name}, row.memoryCells()...), strings.Join(row.remarks(), ", "))...)
 		case row.scenario.kind == announce:
-			known.add(append(append([]string{row.scenario.name}, row.announceCells()...), strings.Join(row.marks(), ", "))...)
+			known.add(append(append([]string{row.scenario.name}, row.announceCells()...), strings.Join(row.remarks(), ", "))...)
 		default:
-			flow.add(append(append([]string{row.scenario.name}, row.flowCells()...), strings.Join(row.marks(), ", "))...)
+			flow.add(append(append([]string{row.scenario.name}, row.flowCells()...), strings.Join(row.remarks(), ", "))...)
 			if row.scenario.kind != flood {
 				lat.add(append([]string{row.scenario.name}, row.latencyCells()...)...)
 			}
@@ -100,7 +99,7 @@ func (r *report) writeHeadline(out io.Writer) {
 	}
 	fmt.Fprintf(out, "\nheadline: geometric mean of the CPU ratio over %d of the %d rows of 16 B to 1 KiB: %.3fx", n, all, mean)
 	if n == all {
-		fmt.Fprintf(out, " (%s)", headlineBar.grade(mean, false))
+		fmt.Fprintf(out, " (%s)", headlineTarget.grade(mean, false))
 	}
 	worst, name := 0.0, ""
 	for _, row := range r.rows {
@@ -113,7 +112,7 @@ func (r *report) writeHeadline(out io.Writer) {
 	fmt.Fprintf(out, "; highest CPU ratio of all rows %.2fx (%s)\n", worst, name)
 }
 
-// writeJSONSummary is the last line of --json.
+// writeJSONSummary writes the last line of the --json output.
 func (r *report) writeJSONSummary(w io.Writer) error {
 	mean, n, all := r.headline()
 	code, err := r.verdict()
@@ -132,7 +131,7 @@ func (r *report) writeJSONSummary(w io.Writer) error {
 
 func (r *rowResult) flowCells() []string {
 	s := r.scenario
-	cells := []string{count(r.median(iShoal, rateOf)), count(r.median(iNats, rateOf)), "-", ""}
+	cells := []string{formatRate(r.median(iShoal, rateOf)), formatRate(r.median(iNats, rateOf)), "-", ""}
 	if s.kind != paced {
 		q := r.ratio(rateOf)
 		cells[2], cells[3] = q.String(), string(s.rate.grade(q.Median, true))
@@ -183,8 +182,8 @@ func (s spread) String() string {
 	return fmt.Sprintf("%.2fx (%.2f-%.2f)", s.Median, s.Q1, s.Q3)
 }
 
-// count shortens a rate.
-func count(v float64) string {
+// formatRate abbreviates a rate with k or M.
+func formatRate(v float64) string {
 	switch {
 	case v >= 1e6:
 		return fmt.Sprintf("%.2f M", v/1e6)
@@ -194,8 +193,7 @@ func count(v float64) string {
 	return fmt.Sprintf("%.0f", v)
 }
 
-// table is an aligned Markdown table: the first column to the left, numbers
-// to the right, the last column free.
+// table is a Markdown table. The first and last columns are left-aligned, and the others right-aligned.
 type table struct {
 	head []string
 	rows [][]string

@@ -20,7 +20,7 @@ func (r *rowResult) add(p [2]sample) { r.pairs = append(r.pairs, p) }
 
 func (r *rowResult) valid() bool { return r.fault == nil && len(r.pairs) > 0 }
 
-// values picks one figure of one server over all runs.
+// values returns one metric of server i for all runs.
 func (r *rowResult) values(i int, f func(sample) float64) []float64 {
 	v := make([]float64, 0, len(r.pairs))
 	for _, p := range r.pairs {
@@ -42,7 +42,7 @@ func (r *rowResult) ratio(f func(sample) float64) spread {
 	return spreadOf(v)
 }
 
-// The figures that are compared.
+// These functions extract the compared metrics.
 func rateOf(s sample) float64  { return s.Rate }
 func cpuOf(s sample) float64   { return s.cpuPer() }
 func bytesOf(s sample) float64 { return s.BytesEach }
@@ -52,72 +52,71 @@ func p999Of(s sample) float64  { return float64(s.P999) / 1e3 }
 func peakOf(s sample) float64  { return float64(s.PeakRSS) / 1024 }
 func msOf(s sample) float64    { return s.Seconds * 1e3 }
 
-// figure is one compared figure of a row.
-type figure struct {
-	key    string
-	of     func(sample) float64
-	bar    bar
-	higher bool // more is better
+// metric is a value that a row compares between the servers.
+type metric struct {
+	key            string
+	of             func(sample) float64
+	target         target
+	higherIsBetter bool // more is better
 }
 
-// figures lists what is compared in this kind of row.
-func (s scenario) figures() []figure {
-	cpu := figure{"cpu_us", cpuOf, s.cpu, false}
-	rate := figure{"rate", rateOf, s.rate, true}
-	latency := []figure{{"p50_us", p50Of, s.p50, false}, {"p99_us", p99Of, s.p99, false}, {"p999_us", p999Of, bar{}, false}}
+// metrics lists the metrics for this kind of row.
+func (s scenario) metrics() []metric {
+	cpu := metric{"cpu_us", cpuOf, s.cpu, false}
+	rate := metric{"rate", rateOf, s.rate, true}
+	latency := []metric{{"p50_us", p50Of, s.p50, false}, {"p99_us", p99Of, s.p99, false}, {"p999_us", p999Of, target{}, false}}
 	switch s.kind {
 	case memory:
-		return []figure{{"bytes", bytesOf, s.bytes, false}, {"cpu_us", cpuOf, bar{}, false}, {"rate", rateOf, bar{}, true}}
+		return []metric{{"bytes", bytesOf, s.bytes, false}, {"cpu_us", cpuOf, target{}, false}, {"rate", rateOf, target{}, true}}
 	case announce:
-		return []figure{{"ms", msOf, s.ms, false}, {"cpu_us", cpuOf, bar{}, false}}
+		return []metric{{"ms", msOf, s.ms, false}, {"cpu_us", cpuOf, target{}, false}}
 	case paced:
-		return append([]figure{cpu}, latency...)
-	case closed:
-		return append([]figure{cpu, rate}, latency...)
+		return append([]metric{cpu}, latency...)
+	case closedLoop:
+		return append([]metric{cpu, rate}, latency...)
 	}
-	return []figure{cpu, rate}
+	return []metric{cpu, rate}
 }
 
-// missed lists the figures whose floor was missed.
+// missed lists the metrics that missed their floor.
 func (r *rowResult) missed() []string {
 	if !r.valid() {
 		return nil
 	}
 	var keys []string
-	for _, f := range r.scenario.figures() {
-		if f.bar.grade(r.ratio(f.of).Median, f.higher) == missed {
+	for _, f := range r.scenario.metrics() {
+		if f.target.grade(r.ratio(f.of).Median, f.higherIsBetter) == missed {
 			keys = append(keys, f.key)
 		}
 	}
 	return keys
 }
 
-// noise is A against A of nats-server for one figure.
-func (r *rowResult) noise(f figure) float64 { return noise(r.values(iNats, f.of)) }
+// noise returns the variation of a metric between consecutive nats-server runs.
+func (r *rowResult) noise(f metric) float64 { return noise(r.values(iNats, f.of)) }
 
-// noisy lists the figures with a bar whose noise makes their ratio doubtful.
+// noisy lists the metrics that have a target and are too noisy for a reliable ratio.
 func (r *rowResult) noisy() []string {
 	var m []string
-	for _, f := range r.scenario.figures() {
-		if n := r.noise(f); f.bar.floor != 0 && n > noiseLimit {
+	for _, f := range r.scenario.metrics() {
+		if n := r.noise(f); f.target.floor != 0 && n > maxNoise {
 			m = append(m, fmt.Sprintf("%s %.0f%%", f.key, n*100))
 		}
 	}
 	return m
 }
 
-// clientBound tells whether one of the load generator's threads was busy
-// nearly all the time: then the throughput is its own, not the server's.
+// clientBound reports whether a load generator thread was saturated. The load generator then limits the
+// throughput, not the server.
 func (r *rowResult) clientBound() bool {
 	if r.scenario.fresh() {
 		return false
 	}
 	busiest := func(s sample) float64 { return max(s.SenderCores, s.ReceiverCores) }
-	return max(r.median(iShoal, busiest), r.median(iNats, busiest)) > clientLimit
+	return max(r.median(iShoal, busiest), r.median(iNats, busiest)) > maxClientCPU
 }
 
-// accountingOff tells whether the two ways of counting CPU time disagree by
-// more than their grain.
+// accountingOff reports whether the two CPU time sources differ by more than their resolution.
 func (r *rowResult) accountingOff() bool {
 	for _, p := range r.pairs {
 		for _, s := range p {
@@ -136,8 +135,8 @@ func (r *rowResult) machine(f func(sample) float64) float64 {
 func (r *rowResult) steal() float64 { return r.machine(func(s sample) float64 { return s.Steal }) }
 func (r *rowResult) other() float64 { return r.machine(func(s sample) float64 { return s.Other }) }
 
-// marks are the remarks at the end of a row.
-func (r *rowResult) marks() []string {
+// remarks returns the warnings for the last column of a row.
+func (r *rowResult) remarks() []string {
 	var m []string
 	if n := r.noisy(); len(n) > 0 {
 		m = append(m, "noisy, A/A "+strings.Join(n, " "))
@@ -167,22 +166,22 @@ func (r *rowResult) summary() string {
 		return "INVALID: " + r.fault.Error()
 	}
 	text := ""
-	for _, f := range r.scenario.figures() {
+	for _, f := range r.scenario.metrics() {
 		q := r.ratio(f.of)
 		text += fmt.Sprintf("%s %.2fx", f.key, q.Median)
-		if g := f.bar.grade(q.Median, f.higher); g != noBar {
+		if g := f.target.grade(q.Median, f.higherIsBetter); g != noTarget {
 			text += " " + string(g)
 		}
 		text += "  "
 	}
-	for _, m := range r.marks() {
+	for _, m := range r.remarks() {
 		text += "[" + m + "] "
 	}
 	return text
 }
 
-// jsonFigure is one figure in the machine-readable line.
-type jsonFigure struct {
+// jsonMetric is one metric in a jsonRow.
+type jsonMetric struct {
 	Shoal float64 `json:"shoal"`
 	Nats  float64 `json:"nats"`
 	Ratio spread  `json:"ratio"`
@@ -198,7 +197,7 @@ type jsonRow struct {
 	Valid       bool                  `json:"valid"`
 	Fault       string                `json:"fault,omitempty"`
 	Pairs       int                   `json:"pairs"`
-	Figures     map[string]jsonFigure `json:"figures,omitempty"`
+	Metrics     map[string]jsonMetric `json:"figures,omitempty"`
 	PeakRSS     map[string]float64    `json:"peak_rss_mib,omitempty"`
 	Noisy       bool                  `json:"noisy"`
 	ClientBound bool                  `json:"client_bound"`
@@ -213,12 +212,12 @@ func (r *rowResult) writeJSON(w io.Writer) error {
 		j.Fault = r.fault.Error()
 		return json.NewEncoder(w).Encode(j)
 	}
-	j.Figures = map[string]jsonFigure{}
-	for _, f := range r.scenario.figures() {
+	j.Metrics = map[string]jsonMetric{}
+	for _, f := range r.scenario.metrics() {
 		q := r.ratio(f.of)
-		j.Figures[f.key] = jsonFigure{
+		j.Metrics[f.key] = jsonMetric{
 			Shoal: r.median(iShoal, f.of), Nats: r.median(iNats, f.of), Ratio: q,
-			Goal: f.bar.goal, Floor: f.bar.floor, Grade: f.bar.grade(q.Median, f.higher),
+			Goal: f.target.goal, Floor: f.target.floor, Grade: f.target.grade(q.Median, f.higherIsBetter),
 			Noise: r.noise(f),
 		}
 	}

@@ -28,13 +28,13 @@ const (
 	buildTimeout = 10 * time.Minute
 )
 
-// server is one running broker. Whoever started it must stop it.
+// server is a running broker. The code that starts it must call stop.
 type server struct {
 	name    string
 	version string
 	port    int
-	routes  int // port for other nodes, 0 = it is no node of a mesh
-	monitor int // port of its HTTP pages, the same
+	routes  int // cluster port; 0 for a single server
+	monitor int // monitoring port; 0 for a single server
 	cmd     *exec.Cmd
 	logPath string
 	exited  chan struct{} // closed once the process has ended
@@ -42,12 +42,12 @@ type server struct {
 
 func (s *server) pid() int { return s.cmd.Process.Pid }
 
-// launch says which server to start.
+// launch describes a server to start.
 type launch struct {
 	name, bin string
-	node      bool    // of a mesh
-	peers     cluster // the nodes that it is told of
-	config    string  // what its configuration file says, if it has one
+	node      bool    // the server is part of a mesh
+	peers     cluster // the nodes in its --routes
+	config    string  // text of its config file, if any
 }
 
 // build makes the two servers and the load generator.
@@ -62,7 +62,7 @@ func (b *bench) build(ctx context.Context, root string) error {
 		b.nats = filepath.Join(b.dir, "nats-server")
 		fmt.Fprintln(b.log, "building nats-server", natsVersion)
 		if err := goBuild(ctx, filepath.Join(root, "compat"), b.nats, natsModule); err != nil {
-			return fmt.Errorf("cannot build nats-server (is the network there? --nats BIN uses one that is): %w", err)
+			return fmt.Errorf("cannot build nats-server (check the network, or pass a prebuilt binary with --nats BIN): %w", err)
 		}
 	}
 	if b.shoal == "" {
@@ -110,7 +110,7 @@ func goBuild(ctx context.Context, dir, out, pkg string) error {
 	return nil
 }
 
-// firstLine is the first line that says something.
+// firstLine returns the first meaningful line of compiler output.
 func firstLine(text []byte) string {
 	for line := range bytes.Lines(text) {
 		s := strings.TrimSpace(string(line))
@@ -153,7 +153,7 @@ func (b *bench) tryStart(ctx context.Context, l launch) (*server, error) {
 	if s.version, err = s.awaitInfo(ctx); err != nil {
 		s.stop()
 		text, _ := os.ReadFile(s.logPath)
-		return nil, fmt.Errorf("%w; its last words: %s", err, lastLine(text))
+		return nil, fmt.Errorf("%w; last log line: %s", err, lastLine(text))
 	}
 	return s, nil
 }
@@ -197,7 +197,7 @@ func (b *bench) spawn(l launch) (*server, error) {
 	if err := s.cmd.Start(); err != nil {
 		return nil, err
 	}
-	go func() { // ends with the process, which stop makes sure of
+	go func() { // returns when the process exits; stop waits for it
 		_ = s.cmd.Wait()
 		close(s.exited)
 	}()
@@ -212,7 +212,7 @@ func (s *server) awaitInfo(ctx context.Context) (string, error) {
 	for time.Now().Before(deadline) {
 		select {
 		case <-s.exited:
-			return "", errors.New("it ended at once")
+			return "", errors.New("the process exited during startup")
 		case <-ctx.Done():
 			return "", ctx.Err()
 		case <-time.After(20 * time.Millisecond):
@@ -251,7 +251,7 @@ func readInfo(port int) (string, error) {
 	return info.Version, nil
 }
 
-// stop ends the server: asked first, killed when it does not follow.
+// stop sends SIGTERM, and kills the server if it does not exit in time.
 func (s *server) stop() {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	select {
@@ -263,7 +263,7 @@ func (s *server) stop() {
 	<-s.exited
 }
 
-// dead tells whether the process has ended, and its last output.
+// dead returns the last log line and true if the process has exited.
 func (s *server) dead() (string, bool) {
 	select {
 	case <-s.exited:
@@ -288,7 +288,7 @@ func serverEnv(procs int) []string {
 	return append(env, "GOMAXPROCS="+strconv.Itoa(procs))
 }
 
-// freePorts returns n different ports that nobody listens on.
+// freePorts returns n distinct unused ports.
 func freePorts(n int) ([]int, error) {
 	var ports []int
 	for range n {
@@ -296,7 +296,7 @@ func freePorts(n int) ([]int, error) {
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // only when all are known: they must differ
+		defer l.Close() // keep all open until the end, so that the ports differ
 		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
 	}
 	return ports, nil

@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// quantile is the value at q of the sorted values, between two of them by
-// proportion; NaN without values.
+// quantile returns the q-quantile with linear interpolation, or NaN if values is empty.
 func quantile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
@@ -46,7 +45,7 @@ func noise(values []float64) float64 {
 	return median(d)
 }
 
-// spread is a figure over all pairs of a row.
+// spread holds the median and quartiles of a ratio over all pairs of a row.
 type spread struct {
 	Median float64 `json:"median"`
 	Q1     float64 `json:"q1"`
@@ -57,27 +56,26 @@ func spreadOf(values []float64) spread {
 	return spread{Median: median(values), Q1: quantile(values, 0.25), Q3: quantile(values, 0.75)}
 }
 
-// grade says how a ratio stands to its bar; higher tells whether more is
-// better.
+// grade is the result of comparing a ratio with its target.
 type grade string
 
 const (
-	noBar   grade = ""
-	reached grade = "goal"
-	passed  grade = "ok"
-	missed  grade = "MISS"
+	noTarget grade = ""
+	reached  grade = "goal"
+	passed   grade = "ok"
+	missed   grade = "MISS"
 )
 
-func (b bar) grade(ratio float64, higher bool) grade {
+func (b target) grade(ratio float64, higherIsBetter bool) grade {
 	better := func(limit float64) bool {
-		if higher {
+		if higherIsBetter {
 			return ratio >= limit
 		}
 		return ratio <= limit
 	}
 	switch {
 	case b.floor == 0:
-		return noBar
+		return noTarget
 	case b.goal != 0 && better(b.goal):
 		return reached
 	case better(b.floor):

@@ -41,27 +41,27 @@ func TestNoise(t *testing.T) {
 
 func TestGrade(t *testing.T) {
 	for _, c := range []struct {
-		bar    bar
+		target target
 		ratio  float64
 		higher bool
 		want   grade
 	}{
-		{bar{6, 3}, 6, true, reached},
-		{bar{6, 3}, 3, true, passed},
-		{bar{6, 3}, 2.99, true, missed},
-		{bar{0.15, 0.30}, 0.15, false, reached},
-		{bar{0.15, 0.30}, 0.30, false, passed},
-		{bar{0.15, 0.30}, 0.31, false, missed},
-		{bar{floor: 0.80}, 0.1, false, passed},
-		{bar{}, 9, false, noBar},
+		{target{6, 3}, 6, true, reached},
+		{target{6, 3}, 3, true, passed},
+		{target{6, 3}, 2.99, true, missed},
+		{target{0.15, 0.30}, 0.15, false, reached},
+		{target{0.15, 0.30}, 0.30, false, passed},
+		{target{0.15, 0.30}, 0.31, false, missed},
+		{target{floor: 0.80}, 0.1, false, passed},
+		{target{}, 9, false, noTarget},
 	} {
-		if got := c.bar.grade(c.ratio, c.higher); got != c.want {
-			t.Errorf("%v %v: %q, want %q", c.bar, c.ratio, got, c.want)
+		if got := c.target.grade(c.ratio, c.higher); got != c.want {
+			t.Errorf("%v %v: %q, want %q", c.target, c.ratio, got, c.want)
 		}
 	}
 }
 
-// result makes a row whose ratio of CPU and rate is known.
+// result returns a row with the given CPU and rate ratios.
 func result(s scenario, cpu, rate float64, pairs int) *rowResult {
 	r := &rowResult{scenario: s}
 	for range pairs {
@@ -94,7 +94,7 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// A row with wrong delivery must not show a ratio, in no form of output.
+// No output format may show a ratio for a row with a delivery fault.
 func TestNoRatioForWrongDelivery(t *testing.T) {
 	row := result(scenarios[0], 0.123, 7.77, 3)
 	row.fault = &faultError{server: "shoal", kind: "lost", text: "3 of 4 arrived"}
@@ -127,8 +127,8 @@ func TestScenarios(t *testing.T) {
 		if s.quick {
 			quick++
 		}
-		for _, f := range s.figures() {
-			if f.bar.floor != 0 && f.bar.goal != 0 && f.bar.goal != f.bar.floor && (f.bar.goal > f.bar.floor) != f.higher {
+		for _, f := range s.metrics() {
+			if f.target.floor != 0 && f.target.goal != 0 && f.target.goal != f.target.floor && (f.target.goal > f.target.floor) != f.higherIsBetter {
 				t.Errorf("%s: the goal of %s is easier than its floor", s.name, f.key)
 			}
 		}

@@ -1,13 +1,3 @@
-// Command chaos breaks clusters of shoal and of nats-server on networks of its own, and prints how
-// long they take to notice and to heal, and which messages they lose meanwhile.
-//
-// Every node has a network namespace; two bridges join them, with one line between the bridges. A
-// fresh cluster is broken for each run, and the servers take turns. What the scenarios do is told by
-// --list, and how things are measured in docs/chaos.md.
-//
-// Usage: scripts/chaos [--quick] [--only REGEXP] [--runs N]; see --help.
-//
-// Exit status: 0 all was measured, 1 something could not be, 2 wrong usage.
 package main
 
 import (
@@ -27,7 +17,7 @@ import (
 	"shoal/compat/internal/lab"
 )
 
-// options are the command line.
+// options holds the command-line flags.
 type options struct {
 	quick    bool
 	list     bool
@@ -50,7 +40,7 @@ func main() {
 	}
 	if o.list {
 		for _, s := range scenarios(o) {
-			fmt.Printf("%-14s %s\n", s.name, s.about)
+			fmt.Printf("%-14s %s\n", s.name, s.description)
 		}
 		return
 	}
@@ -64,20 +54,20 @@ func parseFlags(args []string) (options, error) {
 	var o options
 	var only, servers string
 	fs := flag.NewFlagSet("chaos", flag.ContinueOnError)
-	fs.BoolVar(&o.quick, "quick", false, "one run, and everything shorter, which nats-server does not always notice in")
-	fs.BoolVar(&o.list, "list", false, "print the scenarios and end")
+	fs.BoolVar(&o.quick, "quick", false, "one run with shorter faults; nats-server may not detect them in time")
+	fs.BoolVar(&o.list, "list", false, "print the scenarios and exit")
 	fs.StringVar(&only, "only", "", "only the scenarios whose name matches this `regexp`")
-	fs.StringVar(&servers, "servers", "shoal,nats-server", "whom to measure, of shoal, nats-server and shoal-routes, which is shoal without gossip")
+	fs.StringVar(&servers, "servers", "shoal,nats-server", "servers to measure: shoal, nats-server, shoal-routes (shoal without gossip)")
 	fs.IntVar(&o.runs, "runs", 0, "runs of each scenario (5; 1 with --quick)")
 	fs.StringVar(&o.profile, "profile", "lan", "--gossip_profile of shoal")
 	fs.DurationVar(&o.settings.Split, "partition", 0, "how long a partition lasts (1m; 10s with --quick)")
 	fs.DurationVar(&o.settings.Fault, "fault", 0, "how long a cable is broken, or the processors are busy (1m; 10s with --quick)")
-	fs.DurationVar(&o.settings.DetectTimeout, "patience", 0, "how long a node is frozen if nobody notices (100s; 10s with --quick)")
+	fs.DurationVar(&o.settings.DetectTimeout, "patience", 0, "how long a node stays frozen if its peers do not detect it (100s; 10s with --quick)")
 	logs := fs.Bool("logs", false, "print the logs of all nodes to standard error after each run")
 	fs.IntVar(&o.big, "big", 50, "how many nodes a large cluster has")
 	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), "Usage: scripts/chaos [options]\n\nBreaks clusters of shoal and of nats-server on networks made for it, and measures what follows.\n"+
-			"It needs root. SHOAL_BIN and NATS_SERVER_BIN name ready binaries.\n\n")
+		fmt.Fprint(fs.Output(), "Usage: scripts/chaos [options]\n\nInjects faults into shoal and nats-server clusters on virtual networks, and measures the effects.\n"+
+			"It needs root. SHOAL_BIN and NATS_SERVER_BIN select prebuilt binaries.\n\n")
 		fs.PrintDefaults()
 	}
 	if err := fs.Parse(args); err != nil {
@@ -126,7 +116,7 @@ func parseFlags(args []string) (options, error) {
 	return o, nil
 }
 
-// contestant is a server by its name.
+// contestant returns the server with the given name.
 func contestant(name, profile string) (chaos.Contestant, error) {
 	switch name {
 	case "shoal":
@@ -136,14 +126,14 @@ func contestant(name, profile string) (chaos.Contestant, error) {
 	case "nats-server":
 		return chaos.Contestant{Name: name, Kind: broker.Oracle}, nil
 	}
-	return chaos.Contestant{}, fmt.Errorf("%q is none of shoal, nats-server and shoal-routes", name)
+	return chaos.Contestant{}, fmt.Errorf("unknown server %q: use shoal, nats-server or shoal-routes", name)
 }
 
 func run(o options) error {
 	if err := lab.Check(); err != nil {
 		return fmt.Errorf("cannot make the networks: %w", err)
 	}
-	// What ends the program ends the nodes and their networks; what is left are the files.
+	// Nodes and networks disappear with this process. Only the files need cleanup.
 	files, err := os.MkdirTemp("", "chaos-")
 	if err != nil {
 		return err
@@ -165,7 +155,7 @@ func run(o options) error {
 		}
 		contestants = append(contestants, c)
 	}
-	// Whatever servers write goes away with the rest.
+	// Put the servers' temporary files in the same directory.
 	if err := os.Setenv("TMPDIR", files); err != nil {
 		return err
 	}
@@ -184,14 +174,14 @@ func run(o options) error {
 				began := time.Now()
 				values, err := s.run(c)
 				if err != nil {
-					failed = errors.New("some runs failed, see above; --logs shows what the nodes say")
+					failed = errors.New("some runs failed, see above; --logs prints the nodes' logs")
 					fmt.Fprintf(os.Stderr, "%s, %s, run %d: %v\n", s.name, c.Name, i+1, err)
 				}
 				fmt.Fprintf(os.Stderr, "%s, %s, run %d: %s (%.0f s)\n", s.name, c.Name, i+1, t.line(values), time.Since(began).Seconds())
 				t.add(c.Name, values)
 			}
 		}
-		fmt.Printf("\n%s: %s\n\n", s.name, s.about)
+		fmt.Printf("\n%s: %s\n\n", s.name, s.description)
 		t.write(os.Stdout)
 	}
 	return failed

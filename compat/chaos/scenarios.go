@@ -9,21 +9,21 @@ import (
 	"shoal/compat/internal/lab"
 )
 
-// scenario is something that is done to a cluster.
+// scenario is one experiment and the columns of its result.
 type scenario struct {
-	name, about string
-	columns     []column
-	run         func(c chaos.Contestant) ([]float64, error)
+	name, description string
+	columns           []column
+	run               func(c chaos.Contestant) ([]float64, error)
 }
 
 func (s *scenario) table() *table { return &table{columns: s.columns} }
 
 var seconds = func(s chaos.Seconds) float64 { return float64(s) }
 
-// lossColumns are what every scenario tells of messages.
+// lossColumns are the message counts that every fault scenario reports.
 var lossColumns = []column{
-	{"queue lost", shownCount}, {"queue late", shownCount}, {"doubled", shownCount},
-	{"plain lost", shownCount}, {"plain late", shownCount}, {"doubled", shownCount},
+	{"queue lost", formatCount}, {"queue late", formatCount}, {"duplicated", formatCount},
+	{"plain lost", formatCount}, {"plain late", formatCount}, {"duplicated", formatCount},
 }
 
 func losses(o *chaos.Outcome) []float64 {
@@ -33,11 +33,11 @@ func losses(o *chaos.Outcome) []float64 {
 	}
 }
 
-// gone is a scenario in which somebody is gone for some time.
-func gone(name, about string, run func(chaos.Contestant, chaos.Settings) (chaos.Outcome, error), s chaos.Settings) scenario {
+// outage returns a scenario in which some nodes are temporarily unreachable.
+func outage(name, about string, run func(chaos.Contestant, chaos.Settings) (chaos.Outcome, error), s chaos.Settings) scenario {
 	return scenario{name, about, append([]column{
-		{"out of queues", shownSeconds}, {"out of connect_urls", shownSeconds}, {"out of routes", shownSeconds},
-		{"healed", shownSeconds}, {"missed until noticed", shownShare}, {"missed later", shownCount},
+		{"out of queues", formatSeconds}, {"out of connect_urls", formatSeconds}, {"out of routes", formatSeconds},
+		{"healed", formatSeconds}, {"missed until noticed", formatShare}, {"missed later", formatCount},
 	}, lossColumns...), func(c chaos.Contestant) ([]float64, error) {
 		o, err := run(c, s)
 		missed := math.NaN()
@@ -51,10 +51,10 @@ func gone(name, about string, run func(chaos.Contestant, chaos.Settings) (chaos.
 	}}
 }
 
-// faulty is a scenario in which all nodes work all the time.
-func faulty(name, about string, run func(chaos.Contestant, chaos.Settings) (chaos.Outcome, error), s chaos.Settings) scenario {
+// degraded returns a scenario in which all nodes stay up under bad conditions.
+func degraded(name, about string, run func(chaos.Contestant, chaos.Settings) (chaos.Outcome, error), s chaos.Settings) scenario {
 	return scenario{name, about, append([]column{
-		{"addresses withdrawn", shownCount}, {"routes cut", shownCount}, {"healed", shownSeconds},
+		{"addresses withdrawn", formatCount}, {"routes cut", formatCount}, {"healed", formatSeconds},
 	}, lossColumns...), func(c chaos.Contestant) ([]float64, error) {
 		o, err := run(c, s)
 		return append([]float64{float64(o.Withdrawn), float64(o.Cut), seconds(o.Healed)}, losses(&o)...), err
@@ -65,17 +65,17 @@ func all(nodes []*lab.Node) []*lab.Node { return nodes }
 
 func last(nodes []*lab.Node) []*lab.Node { return nodes[len(nodes)-1:] }
 
-// scenarios are all there are.
+// scenarios returns all scenarios.
 func scenarios(o options) []scenario {
 	s := o.settings
 	list := []scenario{
-		gone("kill", "one of 4 nodes is killed, and started again when all have noticed", chaos.Kill, s),
-		gone("leave", "one of 4 nodes is asked to stop, and started again", chaos.Leave, s),
-		gone("freeze", "the process of one of 4 nodes is stopped, and goes on when all have noticed", chaos.Freeze, s),
-		gone("partition", fmt.Sprintf("two and two of 4 nodes do not hear of each other for %v", s.Split), chaos.Partition, s),
+		outage("kill", "one of 4 nodes is killed, and restarted when all peers have detected it", chaos.Kill, s),
+		outage("leave", "one of 4 nodes is stopped gracefully and restarted", chaos.Leave, s),
+		outage("freeze", "one of 4 nodes is suspended, and resumed when all peers have detected it", chaos.Freeze, s),
+		outage("partition", fmt.Sprintf("4 nodes are split into two halves for %v", s.Split), chaos.Partition, s),
 	}
 	broken := func(name, about string, fault lab.Fault, which func([]*lab.Node) []*lab.Node) {
-		list = append(list, faulty(name, about, func(c chaos.Contestant, s chaos.Settings) (chaos.Outcome, error) {
+		list = append(list, degraded(name, about, func(c chaos.Contestant, s chaos.Settings) (chaos.Outcome, error) {
 			return chaos.Break(c, s, fault, which)
 		}, s))
 	}
@@ -85,21 +85,21 @@ func scenarios(o options) []scenario {
 	}
 	broken("udploss30", fmt.Sprintf("30 %% of the UDP packets between 4 nodes get lost for %v", s.Fault),
 		lab.Fault{Loss: 0.3, OnlyUDP: true}, all)
-	broken("slow", fmt.Sprintf("one of 4 nodes is at a line of 1 Mbit/s and 100 ms in each direction for %v", s.Fault),
+	broken("slow", fmt.Sprintf("one of 4 nodes is behind a link with 1 Mbit/s and 100 ms in each direction for %v", s.Fault),
 		lab.Fault{Delay: 100 * time.Millisecond, Rate: 125_000}, last)
-	list = append(list, faulty("busy", fmt.Sprintf("all processors are kept busy by others for %v", s.Fault),
+	list = append(list, degraded("busy", fmt.Sprintf("other processes saturate all CPUs for %v", s.Fault),
 		chaos.Busy, s))
 	for _, count := range []int{3, 10, o.big} {
 		list = append(list, scenario{fmt.Sprintf("join%d", count),
 			fmt.Sprintf("%d nodes that know only the first one become a full mesh with interest", count),
-			[]column{{"full mesh", shownSeconds}},
+			[]column{{"full mesh", formatSeconds}},
 			func(c chaos.Contestant) ([]float64, error) {
 				took, err := chaos.Join(c, s, count)
 				return []float64{seconds(took)}, err
 			}})
 	}
-	list = append(list, scenario{"idle", fmt.Sprintf("what each of %d nodes costs while nothing happens, for %v", o.big, s.Fault),
-		[]column{{"% of a core", shownPercent}, {"of the dearest", shownPercent}, {"bytes/s sent", shownCount}, {"MB", shownTenth}},
+	list = append(list, scenario{"idle", fmt.Sprintf("resource use of each of %d idle nodes over %v", o.big, s.Fault),
+		[]column{{"% of a core", formatPercent}, {"on the busiest node", formatPercent}, {"bytes/s sent", formatCount}, {"MB", formatTenth}},
 		func(c chaos.Contestant) ([]float64, error) {
 			cost, err := chaos.Idle(c, o.big, s.Fault/2, s.Fault)
 			if err != nil {

@@ -9,20 +9,20 @@ import (
 	"text/tabwriter"
 )
 
-// column is a figure of a scenario, and how it is shown.
+// column is a measured value and its format.
 type column struct {
-	title string
-	shown func(float64) string
+	title  string
+	format func(float64) string
 }
 
-// table collects the figures of all runs of a scenario.
+// table collects the results of all runs of a scenario.
 type table struct {
 	columns []column
-	order   []string               // the servers
+	order   []string               // server names in display order
 	values  map[string][][]float64 // by server and column
 }
 
-// add notes the figures of one run.
+// add records the results of one run.
 func (t *table) add(server string, values []float64) {
 	if t.values == nil {
 		t.values = map[string][][]float64{}
@@ -36,16 +36,16 @@ func (t *table) add(server string, values []float64) {
 	}
 }
 
-// line shows the figures of one run.
+// line formats the results of one run.
 func (t *table) line(values []float64) string {
 	var parts []string
 	for i, v := range values {
-		parts = append(parts, t.columns[i].title+" "+t.columns[i].shown(v))
+		parts = append(parts, t.columns[i].title+" "+t.columns[i].format(v))
 	}
 	return strings.Join(parts, ", ")
 }
 
-// write shows the medians of all runs, with the least and the greatest if they differ.
+// write prints the medians of all runs, with the minimum and maximum if they differ.
 func (t *table) write(w io.Writer) {
 	tab := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprint(tab, "")
@@ -56,25 +56,25 @@ func (t *table) write(w io.Writer) {
 	for i, c := range t.columns {
 		fmt.Fprint(tab, c.title)
 		for _, server := range t.order {
-			fmt.Fprint(tab, "\t", spread(t.values[server][i], c.shown))
+			fmt.Fprint(tab, "\t", spread(t.values[server][i], c.format))
 		}
 		fmt.Fprintln(tab)
 	}
 	tab.Flush()
 }
 
-func spread(values []float64, shown func(float64) string) string {
+func spread(values []float64, format func(float64) string) string {
 	if slices.ContainsFunc(values, math.IsNaN) {
 		values = slices.DeleteFunc(slices.Clone(values), math.IsNaN)
 	}
 	if len(values) == 0 {
 		return "-"
 	}
-	least, middle, most := shown(quantile(values, 0)), shown(median(values)), shown(quantile(values, 1))
-	if least == most {
+	lowest, middle, highest := format(quantile(values, 0)), format(median(values)), format(quantile(values, 1))
+	if lowest == highest {
 		return middle
 	}
-	return fmt.Sprintf("%s [%s to %s]", middle, least, most)
+	return fmt.Sprintf("%s [%s to %s]", middle, lowest, highest)
 }
 
 func median(values []float64) float64 {
@@ -93,13 +93,13 @@ func negated(values []float64) []float64 {
 	return list
 }
 
-// quantile is the value that the share of all is at most.
+// quantile returns the given quantile of values, without interpolation.
 func quantile(values []float64, share float64) float64 {
 	list := slices.Sorted(slices.Values(values))
 	return list[int(share*float64(len(list)-1))]
 }
 
-func shownSeconds(v float64) string {
+func formatSeconds(v float64) string {
 	switch {
 	case math.IsNaN(v):
 		return "-"
@@ -113,15 +113,15 @@ func shownSeconds(v float64) string {
 	return fmt.Sprintf("%.1f s", v)
 }
 
-func shownCount(v float64) string { return fmt.Sprintf("%.0f", v) }
+func formatCount(v float64) string { return fmt.Sprintf("%.0f", v) }
 
-func shownTenth(v float64) string { return fmt.Sprintf("%.1f", v) }
+func formatTenth(v float64) string { return fmt.Sprintf("%.1f", v) }
 
-func shownShare(v float64) string {
+func formatShare(v float64) string {
 	if math.IsNaN(v) {
 		return "-"
 	}
 	return fmt.Sprintf("%.1f %%", 100*v)
 }
 
-func shownPercent(v float64) string { return fmt.Sprintf("%.2f", 100*v) }
+func formatPercent(v float64) string { return fmt.Sprintf("%.2f", 100*v) }

@@ -8,7 +8,7 @@ import (
 
 func TestTable(t *testing.T) {
 	nan, never := math.NaN(), math.Inf(1)
-	tab := table{columns: []column{{"healed", shownSeconds}, {"lost", shownCount}, {"share", shownShare}}}
+	tab := table{columns: []column{{"healed", formatSeconds}, {"lost", formatCount}, {"share", formatShare}}}
 	for _, values := range [][]float64{{0.0123, 5, nan}, {2, 5, nan}, {12.34, 5, nan}} {
 		tab.add("shoal", values)
 	}

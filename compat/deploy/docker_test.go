@@ -16,7 +16,7 @@ import (
 	"github.com/moby/buildkit/frontend/dockerfile/parser"
 )
 
-// stages are those of the Dockerfile: the one that builds, and the image.
+// stages returns the build stage and the final stage of the Dockerfile.
 func stages(t *testing.T) (build, image instructions.Stage) {
 	t.Helper()
 	parsed, err := parser.Parse(bytes.NewReader(read(t, "docker", "Dockerfile")))
@@ -32,7 +32,7 @@ func stages(t *testing.T) (build, image instructions.Stage) {
 	return all[0], all[1]
 }
 
-// only returns the one command of a kind.
+// only returns the stage's single command of type C.
 func only[C instructions.Command](t *testing.T, stage instructions.Stage) (found C) {
 	t.Helper()
 	n := 0
@@ -73,7 +73,7 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// TestImageHasItsSource makes sure that nothing which the build needs is kept from it.
+// TestImageHasItsSource checks that the dockerignore file excludes no package that the build needs.
 func TestImageHasItsSource(t *testing.T) {
 	list := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}/{{end}}", ".")
 	list.Dir = "../.."
@@ -100,7 +100,7 @@ func imageUser(t *testing.T, image instructions.Stage) (uid, gid uint32) {
 	return number(user), number(group)
 }
 
-// TestImageRuns runs what the Dockerfile builds where there is nothing else, as the user of the image.
+// TestImageRuns runs the Dockerfile's build output in a chroot, as the image's user.
 func TestImageRuns(t *testing.T) {
 	build, image := stages(t)
 	root := filepath.Join(t.TempDir(), "image")
@@ -147,11 +147,11 @@ func TestImageRuns(t *testing.T) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: uid, Gid: gid}}
 		return cmd
 	}
-	// Ports that nobody has, and no other server to wait for.
+	// Use free ports, and no peers to wait for.
 	args := strings.NewReplacer("8222", "-1", "0.0.0.0:6222", "127.0.0.1:-1").
 		Replace(strings.Join(only[*instructions.CmdCommand](t, image).CmdLine, " "))
 	server := inside(append(strings.Fields(args), "-a", "127.0.0.1", "-p", "-1", "-n", "boxed")...)
-	_, ended := process(t, server)
+	_, ended := startProcess(t, server)
 	eventually(t, "shoal members answers", func() bool {
 		out, err := inside("members").CombinedOutput()
 		return err == nil && bytes.Contains(out, []byte("boxed"))
@@ -162,7 +162,7 @@ func TestImageRuns(t *testing.T) {
 	if out, err := inside("leave", "--now").CombinedOutput(); err != nil {
 		t.Fatalf("shoal leave: %v, %s", err, out)
 	}
-	ends(t, server, ended)
+	awaitExit(t, server, ended)
 	if _, err := os.Stat(filepath.Join(root, "data", "state")); err != nil {
 		t.Error(err)
 	}

@@ -28,7 +28,7 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// objects is what is in deploy/kubernetes.
+// objects holds the Kubernetes objects in deploy/kubernetes.
 type objects struct {
 	set      apps.StatefulSet
 	services map[string]*core.Service
@@ -38,18 +38,18 @@ type objects struct {
 	secret   core.Secret
 }
 
-// pod returns the pods that the set makes, and the one container in each.
+// pod returns the StatefulSet's pod template and its only container.
 func (o *objects) pod() (*core.PodSpec, *core.Container) {
 	pod := &o.set.Spec.Template.Spec
 	return pod, &pod.Containers[0]
 }
 
-// load reads all objects and fails the test if one has a field that its kind does not.
+// load reads all objects. An unknown field fails the test.
 func load(t *testing.T) *objects {
 	t.Helper()
 	o := &objects{services: map[string]*core.Service{}}
 	var kinds []string
-	for _, file := range listed(t) {
+	for _, file := range resourceFiles(t) {
 		for _, text := range bytes.Split(read(t, "kubernetes", file), []byte("\n---\n")) {
 			var head struct{ APIVersion, Kind string }
 			must(t, yaml.Unmarshal(text, &head))
@@ -70,7 +70,7 @@ func load(t *testing.T) *objects {
 			case "v1 Namespace":
 				into = &core.Namespace{}
 			default:
-				t.Fatalf("%s has a %s, which no test knows", file, kind)
+				t.Fatalf("%s contains the unexpected kind %s", file, kind)
 			}
 			if err := yaml.UnmarshalStrict(text, into); err != nil {
 				t.Fatalf("%s: %v", file, err)
@@ -86,17 +86,17 @@ func load(t *testing.T) *objects {
 		t.Fatalf("there are %v, want %s", kinds, want)
 	}
 	if len(o.set.Spec.Template.Spec.Containers) != 1 {
-		t.Fatal("a pod is not one container")
+		t.Fatal("the pod must have exactly one container")
 	}
 	return o
 }
 
-// listed returns the files that kustomization.yaml names, which must be all.
-func listed(t *testing.T) []string {
+// resourceFiles returns the files listed in kustomization.yaml and checks that none is missing.
+func resourceFiles(t *testing.T) []string {
 	t.Helper()
 	var k struct{ Resources []string }
 	must(t, yaml.Unmarshal(read(t, "kubernetes", "kustomization.yaml"), &k))
-	found, err := filepath.Glob(filepath.Join(files, "kubernetes", "*.yaml"))
+	found, err := filepath.Glob(filepath.Join(deployDir, "kubernetes", "*.yaml"))
 	must(t, err)
 	if len(found) != len(k.Resources)+1 {
 		t.Errorf("kustomization.yaml names %v, there are %v", k.Resources, found)
@@ -120,9 +120,9 @@ func TestKustomization(t *testing.T) {
 	if _, err := exec.LookPath("kubectl"); err != nil {
 		t.Skip("kubectl is not installed")
 	}
-	out, err := exec.Command("kubectl", "kustomize", filepath.Join(files, "kubernetes")).CombinedOutput()
+	out, err := exec.Command("kubectl", "kustomize", filepath.Join(deployDir, "kubernetes")).CombinedOutput()
 	objects := bytes.Count(out, []byte("\nkind: "))
-	if err != nil || objects < len(listed(t)) || bytes.Count(out, []byte("\n  namespace: shoal\n")) != objects-1 { // all but the namespace
+	if err != nil || objects < len(resourceFiles(t)) || bytes.Count(out, []byte("\n  namespace: shoal\n")) != objects-1 { // every object except the Namespace
 		t.Errorf("kubectl kustomize: %v\n%s", err, out)
 	}
 	// Kubernetes drops a token whose account does not exist.
@@ -131,7 +131,7 @@ func TestKustomization(t *testing.T) {
 	}
 }
 
-func TestObjectsFindEachOther(t *testing.T) {
+func TestObjectReferences(t *testing.T) {
 	o := load(t)
 	pods := labels.Set(o.set.Spec.Template.Labels)
 	selects := func(what string, match map[string]string) {
@@ -181,7 +181,7 @@ func TestObjectsFindEachOther(t *testing.T) {
 	if !slices.Contains(container.Args, "--join="+o.set.Spec.ServiceName) {
 		t.Errorf("the servers do not look for each other at %s: %v", o.set.Spec.ServiceName, container.Args)
 	}
-	// With min-peers and one after the other, the first would wait for ever.
+	// If pods started in order, the first would wait forever for min-peers.
 	if o.set.Spec.PodManagementPolicy != apps.ParallelPodManagement {
 		t.Errorf("the pods start %s", o.set.Spec.PodManagementPolicy)
 	}
@@ -204,7 +204,7 @@ func orTCP(p core.Protocol) core.Protocol {
 	return p
 }
 
-func TestPodEnds(t *testing.T) {
+func TestPodShutdown(t *testing.T) {
 	o := load(t)
 	pod, container := o.pod()
 	flags := flagsOf(container)
@@ -217,10 +217,10 @@ func TestPodEnds(t *testing.T) {
 		t.Errorf("preStop is %v", stop)
 	}
 	if container.LivenessProbe.HTTPGet.Path == container.ReadinessProbe.HTTPGet.Path {
-		t.Error("a server that leaves is killed, as it is not ready")
+		t.Error("the liveness probe equals the readiness probe, so a leaving server would be killed")
 	}
 	if got := o.budget.Spec.MaxUnavailable; got == nil || *got != intstr.FromInt32(1) {
-		t.Errorf("the budget allows %v to be away", got)
+		t.Errorf("the budget allows %v unavailable pods", got)
 	}
 }
 
@@ -245,12 +245,13 @@ func TestPodIsConfined(t *testing.T) {
 		t.Error("the memory is not limited")
 	}
 	if flagsOf(container)["pending_budget"] != "256MB" || limit < 3*256_000_000 {
-		t.Errorf("what may wait for clients is %s, of %d bytes", flagsOf(container)["pending_budget"], limit)
+		t.Errorf("pending_budget is %s with a memory limit of %d bytes", flagsOf(container)["pending_budget"], limit)
 	}
 }
 
-// TestPasswordIsMade makes sure that Kubernetes makes the password of the cluster, and that the servers find it.
-func TestPasswordIsMade(t *testing.T) {
+// TestPasswordIsGenerated checks that Kubernetes generates the cluster password and mounts it where the
+// servers read it.
+func TestPasswordIsGenerated(t *testing.T) {
 	o := load(t)
 	if o.secret.Type != core.SecretTypeServiceAccountToken || len(o.secret.Data)+len(o.secret.StringData) > 0 ||
 		o.secret.Annotations[core.ServiceAccountNameKey] != o.account.Name {
@@ -271,7 +272,7 @@ func TestPasswordIsMade(t *testing.T) {
 			}
 		}
 	}
-	t.Errorf("nobody puts a secret at %s", flagsOf(container)["cluster_pass_file"])
+	t.Errorf("no secret is mounted at %s", flagsOf(container)["cluster_pass_file"])
 }
 
 // flagsOf are the flags of the server in a pod, by name.
@@ -293,7 +294,7 @@ type pod struct {
 	ports struct{ NATS, Cluster, Monitoring []string }
 }
 
-// startPod starts one with the command line of the set, on ports that nobody has.
+// startPod starts a server with the StatefulSet's command line, on free ports.
 func startPod(t *testing.T, c *core.Container, name, join string) *pod {
 	t.Helper()
 	binary, err := broker.Shoal.Binary()
@@ -301,7 +302,7 @@ func startPod(t *testing.T, c *core.Container, name, join string) *pod {
 	dir := t.TempDir()
 	env := map[string]string{"POD_NAME": name, "XDG_RUNTIME_DIR": dir}
 	secret := filepath.Join(dir, "password")
-	must(t, os.WriteFile(secret, bytes.Repeat([]byte("a.B-3_x"), 150), 0o440)) // as long as a token is
+	must(t, os.WriteFile(secret, bytes.Repeat([]byte("a.B-3_x"), 150), 0o440)) // the length of a real token
 	p := &pod{}
 	for _, e := range c.Env {
 		if _, ok := env[e.Name]; !ok {
@@ -320,7 +321,7 @@ func startPod(t *testing.T, c *core.Container, name, join string) *pod {
 	}
 	p.cmd = exec.Command(binary, args...)
 	p.cmd.Env = p.env
-	p.log, p.ended = process(t, p.cmd)
+	p.log, p.ended = startProcess(t, p.cmd)
 	eventually(t, "it writes its ports file", func() bool {
 		content, err := os.ReadFile(filepath.Join(dir, fmt.Sprintf("shoal_%d.ports", p.cmd.Process.Pid)))
 		return err == nil && json.Unmarshal(content, &p.ports) == nil
@@ -330,7 +331,7 @@ func startPod(t *testing.T, c *core.Container, name, join string) *pod {
 
 // passes reports whether a probe of the server succeeds.
 func (p *pod) passes(probe *core.Probe) bool {
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: testTimeout}
 	defer client.CloseIdleConnections()
 	response, err := client.Get(p.ports.Monitoring[0] + probe.HTTPGet.Path)
 	if err != nil {
@@ -349,7 +350,7 @@ func TestPodsRun(t *testing.T) {
 	for i := range int(*o.set.Spec.Replicas) {
 		p := startPod(t, c, fmt.Sprintf("shoal-%d", i), join)
 		if i == 0 && p.passes(c.ReadinessProbe) {
-			t.Error("a server without any other is ready")
+			t.Error("a server without peers is ready")
 		}
 		join = strings.TrimPrefix(p.ports.Cluster[0], "nats://")
 		pods = append(pods, p)
@@ -382,7 +383,7 @@ func TestPodsRun(t *testing.T) {
 		t.Error("a lame duck is ready, or not alive")
 	}
 	must(t, client.Close())
-	ends(t, leaving.cmd, leaving.ended)
+	awaitExit(t, leaving.cmd, leaving.ended)
 	for _, p := range pods[:2] {
 		if !p.passes(c.ReadinessProbe) || !p.passes(c.LivenessProbe) {
 			t.Error("a server is not ready because another has gone")

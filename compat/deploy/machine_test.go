@@ -20,13 +20,13 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// installed is where the unit expects the program.
-const installed = "/usr/local/bin/shoal"
+// installPath is the path of the program in the systemd unit.
+const installPath = "/usr/local/bin/shoal"
 
-// password is what the hash in the configuration file is one of, and that of the cluster.
+// password is both the user's password and the cluster password.
 const password = "0123456789abcdef0123456789abcdef"
 
-// service are the settings of shoal.service, by name; the last value of each counts.
+// service returns the settings of shoal.service by name. The last value of a repeated setting wins.
 func service(t *testing.T) map[string]string {
 	t.Helper()
 	options, err := unit.DeserializeOptions(bytes.NewReader(read(t, "systemd", "shoal.service")))
@@ -38,33 +38,33 @@ func service(t *testing.T) map[string]string {
 	return settings
 }
 
-// site is a group of machines, on which commands run that are written for real ones. What tells them apart is
-// replaced in commands and files: each has a folder of its own, and an address on the loopback interface.
+// site simulates a group of machines, so that tests can run the commands from the documentation. Each machine
+// has a directory and a loopback address, which replace the paths and host names in commands and files.
 type site struct {
 	t        *testing.T
 	service  map[string]string
 	machines map[string]*machine
-	hash     string // of the password
-	key      string // what the last key is called that was installed
+	hash     string // bcrypt hash of password
+	key      string // fingerprint of the last installed gossip key
 }
 
-// machine is one of them.
+// machine is one simulated machine of a site.
 type machine struct {
 	*site
 	name, dir string
 	local     *strings.Replacer
-	servers   map[string]*running // by the name of the service
+	servers   map[string]*serverProcess // keyed by service name
 }
 
-// running is a server.
-type running struct {
-	cmd   *exec.Cmd
-	log   *logBuffer
-	ended <-chan struct{}
-	told  func(want string) // waits until systemd is told so
+// serverProcess is a running server.
+type serverProcess struct {
+	cmd         *exec.Cmd
+	log         *logBuffer
+	ended       <-chan struct{}
+	awaitNotify func(want string) // waits for a notification to systemd
 }
 
-// newSite returns machines that are called shoal-1 and so on, with shoal installed and configured.
+// newSite returns machines named shoal-1, shoal-2 and so on, with shoal installed and configured.
 func newSite(t *testing.T, count int) *site {
 	t.Helper()
 	if runtime.GOOS != "linux" {
@@ -77,9 +77,9 @@ func newSite(t *testing.T, count int) *site {
 		must(t, err)
 		common = append(common, port, free)
 	}
-	common = append(common, "chown shoal:", "true", "chown root:shoal", "true", "-g shoal ", "") // nobody has made the user
+	common = append(common, "chown shoal:", "true", "chown root:shoal", "true", "-g shoal ", "") // the shoal user does not exist here
 	for i := range 9 {
-		// Between quotes it is an address to join, whose port is not the usual one.
+		// A quoted host name is a join address and needs the substituted cluster port.
 		name := fmt.Sprintf("shoal-%d", i+1)
 		common = append(common, `"`+name+`"`, `"`+address(i)+":"+common[3]+`"`, name, address(i))
 	}
@@ -91,7 +91,7 @@ func newSite(t *testing.T, count int) *site {
 	key, err := exec.Command(binary, "keys", "generate").Output()
 	must(t, err)
 	for i := range count {
-		m := &machine{site: s, name: fmt.Sprintf("shoal-%d", i+1), dir: t.TempDir(), servers: map[string]*running{}}
+		m := &machine{site: s, name: fmt.Sprintf("shoal-%d", i+1), dir: t.TempDir(), servers: map[string]*serverProcess{}}
 		own := []string{"0.0.0.0", address(i), "127.0.0.1", address(i), "%H", address(i)}
 		for _, dir := range []string{"/etc", "/run", "/var/lib", "/usr/local/bin"} {
 			must(t, os.MkdirAll(m.dir+dir, 0o700))
@@ -101,7 +101,7 @@ func newSite(t *testing.T, count int) *site {
 		}
 		m.local = strings.NewReplacer(append(own, common...)...)
 		must(t, os.Mkdir(m.dir+"/run/shoal", 0o700))
-		must(t, os.Symlink(binary, m.dir+installed))
+		must(t, os.Symlink(binary, m.dir+installPath))
 		m.write("/var/lib/shoal/gossip.key", string(key))
 		m.write("/var/lib/shoal/password", password)
 		m.configure(string(read(t, "systemd", "shoal.conf")))
@@ -110,20 +110,20 @@ func newSite(t *testing.T, count int) *site {
 	return s
 }
 
-// address is that of a machine. Nothing else should use it.
+// address returns the loopback address of machine i. It depends on the process ID to avoid collisions.
 func address(i int) string {
 	return fmt.Sprintf("127.%d.%d.%d", 64+os.Getpid()/256%64, os.Getpid()%256, i+1)
 }
 
-// write writes a file on the machine, in which all names are the real ones.
+// write writes a file on the machine, with paths and host names substituted.
 func (m *machine) write(path, content string) {
 	m.t.Helper()
 	must(m.t, os.MkdirAll(m.dir+filepath.Dir(path), 0o700))
 	must(m.t, os.WriteFile(m.dir+path, []byte(m.local.Replace(content)), 0o600))
 }
 
-// configure gives the server a configuration file, in which the passwords are filled in. Of edits, pairs of texts,
-// the first of each is replaced by the second.
+// configure writes the server's config file and fills in the passwords. edits holds old and new strings, as
+// for strings.NewReplacer.
 func (m *machine) configure(file string, edits ...string) {
 	m.t.Helper()
 	edits = append(edits, "$2a$11$REPLACE-ME", m.hash, `password: ""`, `password: "`+password+`"`)
@@ -136,7 +136,7 @@ var (
 	fingerprint = regexp.MustCompile(`\b[0-9a-f]{16}\b`)
 )
 
-// run runs a command as root of the machine would, and returns what it writes.
+// run runs a command as the machine's administrator and returns its output.
 func (m *machine) run(command string) string {
 	m.t.Helper()
 	if words := systemctl.FindStringSubmatch(command); words != nil {
@@ -144,7 +144,7 @@ func (m *machine) run(command string) string {
 		return ""
 	}
 	out, err := m.try(command)
-	if err != nil && !strings.Contains(out, " missing: ") { // which shoal members says of machines that are down
+	if err != nil && !strings.Contains(out, " missing: ") { // shoal members fails with this text while machines are down
 		m.t.Fatalf("%s# %s: %v\n%s", m.name, command, err, out)
 	}
 	if found := installs.FindStringSubmatch(out); found != nil {
@@ -163,7 +163,7 @@ func (m *machine) try(command string) (string, error) {
 	return string(out), err
 }
 
-// systemctl does what systemd would do, but for what needs root.
+// systemctl simulates systemd, except for the steps that need root.
 func (m *machine) systemctl(action, service string) {
 	m.t.Helper()
 	switch action {
@@ -179,14 +179,14 @@ func (m *machine) systemctl(action, service string) {
 		if out, err := m.command("ExecReload", r.cmd.Process.Pid).CombinedOutput(); err != nil {
 			m.t.Fatalf("ExecReload: %v, %s", err, out)
 		}
-		r.told("RELOADING=1")
-		r.told("READY=1")
+		r.awaitNotify("RELOADING=1")
+		r.awaitNotify("READY=1")
 	default:
-		m.t.Fatalf("no test knows what systemctl %s is", action)
+		m.t.Fatalf("systemctl %s is not simulated", action)
 	}
 }
 
-// command returns the command of the unit that has the name.
+// command returns the named command of the unit, such as ExecStart.
 func (m *machine) command(name string, pid int) *exec.Cmd {
 	line := strings.NewReplacer("$MAINPID", strconv.Itoa(pid), "$SHOAL_FLAGS", "").Replace(m.service[name])
 	words := strings.Fields(m.local.Replace(line))
@@ -196,21 +196,21 @@ func (m *machine) command(name string, pid int) *exec.Cmd {
 func (m *machine) start(service string) {
 	m.t.Helper()
 	if service == "nats-server" {
-		m.startOther()
+		m.startNATSServer()
 		return
 	}
 	socket := filepath.Join(m.t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	must(m.t, err)
 	m.t.Cleanup(func() { conn.Close() })
-	r := &running{cmd: m.command("ExecStart", 0), told: func(want string) {
+	r := &serverProcess{cmd: m.command("ExecStart", 0), awaitNotify: func(want string) {
 		m.t.Helper()
-		must(m.t, conn.SetReadDeadline(time.Now().Add(patience)))
+		must(m.t, conn.SetReadDeadline(time.Now().Add(testTimeout)))
 		buf := make([]byte, 4096)
 		for {
 			n, err := conn.Read(buf)
 			if err != nil {
-				m.t.Fatalf("systemd on %s is not told %s: %v", m.name, want, err)
+				m.t.Fatalf("systemd on %s did not receive %s: %v", m.name, want, err)
 			}
 			if slices.Contains(strings.Split(string(buf[:n]), "\n"), want) {
 				return
@@ -218,18 +218,18 @@ func (m *machine) start(service string) {
 		}
 	}}
 	r.cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+socket)
-	r.log, r.ended = process(m.t, r.cmd)
+	r.log, r.ended = startProcess(m.t, r.cmd)
 	m.servers[service] = r
-	r.told("READY=1")
+	r.awaitNotify("READY=1")
 }
 
-// startOther starts a nats-server, which tells nobody when it is ready.
-func (m *machine) startOther() {
+// startNATSServer starts a nats-server and polls its log, because it does not notify systemd.
+func (m *machine) startNATSServer() {
 	m.t.Helper()
 	binary, err := broker.Oracle.Binary()
 	must(m.t, err)
-	r := &running{cmd: exec.Command(binary, "-c", m.dir+"/etc/nats/nats.conf")}
-	r.log, r.ended = process(m.t, r.cmd)
+	r := &serverProcess{cmd: exec.Command(binary, "-c", m.dir+"/etc/nats/nats.conf")}
+	r.log, r.ended = startProcess(m.t, r.cmd)
 	m.servers["nats-server"] = r
 	eventually(m.t, "nats-server is ready", func() bool { return strings.Contains(r.log.String(), "Server is ready") })
 }
@@ -245,8 +245,8 @@ func (m *machine) stop(service string) {
 	} else if out, err := m.command("ExecStop", r.cmd.Process.Pid).CombinedOutput(); err != nil {
 		m.t.Fatalf("ExecStop: %v, %s", err, out)
 	} else {
-		r.told("STOPPING=1")
+		r.awaitNotify("STOPPING=1")
 	}
-	ends(m.t, r.cmd, r.ended)
+	awaitExit(m.t, r.cmd, r.ended)
 	delete(m.servers, service)
 }

@@ -1,5 +1,3 @@
-// Package deploy tests what is in the folder deploy of the repository: that the files say what their formats
-// allow, that they agree with each other and with the server, and that what they start does start.
 package deploy
 
 import (
@@ -29,12 +27,12 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// files is the folder that is tested.
-const files = "../../deploy"
+// deployDir is the directory under test.
+const deployDir = "../../deploy"
 
 func read(t *testing.T, name ...string) []byte {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join(files, filepath.Join(name...)))
+	content, err := os.ReadFile(filepath.Join(deployDir, filepath.Join(name...)))
 	must(t, err)
 	return content
 }
@@ -46,22 +44,22 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// patience is how long to wait for what normally takes a moment.
-const patience = 30 * time.Second
+// testTimeout limits the wait for an operation that is normally instant.
+const testTimeout = 30 * time.Second
 
-// eventually polls until something holds.
+// eventually polls until ok returns true.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !ok(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %v", what, patience)
+			t.Fatalf("%s: not within %v", what, testTimeout)
 		}
 	}
 }
 
-// logBuffer collects what a server writes, and may be read meanwhile.
+// logBuffer collects a server's output. It is safe for concurrent use.
 type logBuffer struct {
-	mu  sync.Mutex // guards the rest
+	mu  sync.Mutex // guards log
 	log bytes.Buffer
 }
 
@@ -77,9 +75,9 @@ func (b *logBuffer) String() string {
 	return b.log.String()
 }
 
-// process runs a command until the end of the test, and returns a channel that is closed when it has ended. Its
-// log is shown if the test has failed.
-func process(t *testing.T, cmd *exec.Cmd) (log *logBuffer, ended <-chan struct{}) {
+// startProcess runs a command until the test ends. It returns the log and a channel that is closed on exit. A
+// failed test prints the log.
+func startProcess(t *testing.T, cmd *exec.Cmd) (log *logBuffer, ended <-chan struct{}) {
 	t.Helper()
 	log = &logBuffer{}
 	cmd.Stderr = log
@@ -99,12 +97,12 @@ func process(t *testing.T, cmd *exec.Cmd) (log *logBuffer, ended <-chan struct{}
 	return log, done
 }
 
-// ends waits for a process, which has to say that all was well.
-func ends(t *testing.T, cmd *exec.Cmd, ended <-chan struct{}) {
+// awaitExit waits for a process and checks that it exits with status 0.
+func awaitExit(t *testing.T, cmd *exec.Cmd, ended <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-ended:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("the server does not end")
 	}
 	if status := cmd.ProcessState.ExitCode(); status != 0 {
@@ -112,8 +110,8 @@ func ends(t *testing.T, cmd *exec.Cmd, ended <-chan struct{}) {
 	}
 }
 
-// lameDuck is how long a lame duck takes at most unless flags say otherwise.
-func lameDuck(t *testing.T) time.Duration {
+// defaultLameDuck returns the default of --lame_duck_duration.
+func defaultLameDuck(t *testing.T) time.Duration {
 	t.Helper()
 	binary, err := broker.Shoal.Binary()
 	must(t, err)

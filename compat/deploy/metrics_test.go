@@ -20,8 +20,7 @@ import (
 	"shoal/node/certs/certtest"
 )
 
-// TestAlerts checks the alert rules: Prometheus understands them, each tells what to do, and a server has the
-// figures that they are about.
+// TestAlerts checks that the alert rules parse, have descriptions and use only metrics that a server exports.
 func TestAlerts(t *testing.T) {
 	groups, errs := rulefmt.Parse(read(t, "prometheus", "alerts.yml"), false, model.UTF8Validation, parser.NewParser(parser.Options{}), slog.New(slog.DiscardHandler))
 	for _, err := range errs {
@@ -30,20 +29,20 @@ func TestAlerts(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	have := scraped(t)
+	have := clusterMetrics(t)
 	seen := map[string]bool{}
 	for _, g := range groups.Groups {
 		for _, r := range g.Rules {
 			switch {
 			case r.Alert == "" || seen[r.Alert]:
-				t.Errorf("%q is not the name of one alert", r.Alert)
+				t.Errorf("the alert name %q is empty or duplicated", r.Alert)
 			case !slices.Contains([]string{"critical", "warning", "info"}, r.Labels["severity"]):
 				t.Errorf("%s: severity is %q", r.Alert, r.Labels["severity"])
 			case r.Annotations["summary"] == "" || r.Annotations["description"] == "":
-				t.Errorf("%s: does not tell what it means", r.Alert)
+				t.Errorf("%s: the summary or description is missing", r.Alert)
 			}
 			if r.Alert == "ShoalMemberFailed" && !strings.Contains(r.Annotations["summary"], "$labels.member") {
-				t.Errorf("%s: does not say which one", r.Alert)
+				t.Errorf("%s: the summary does not name the member", r.Alert)
 			}
 			seen[r.Alert] = true
 			have.check(t, r.Alert, r.Expr)
@@ -54,8 +53,8 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// TestDashboard checks the dashboard: it is of the form that Grafana reads, its queries are valid, and a server
-// has the figures that they are about.
+// TestDashboard checks the structure of the Grafana dashboard, and that its queries parse and use only
+// metrics that a server exports.
 func TestDashboard(t *testing.T) {
 	type target struct{ Expr, RefID string }
 	type panel struct {
@@ -75,9 +74,9 @@ func TestDashboard(t *testing.T) {
 	}
 	must(t, json.Unmarshal(read(t, "grafana", "shoal.json"), &d))
 	if d.UID == "" || d.Title == "" || d.SchemaVersion == 0 || len(d.Panels) < 10 {
-		t.Errorf("this is no dashboard: %+v", d)
+		t.Errorf("incomplete dashboard: %+v", d)
 	}
-	have := scraped(t)
+	have := clusterMetrics(t)
 	variables := strings.NewReplacer("$__rate_interval", "1m", "$cluster", ".*", "$instance", ".*")
 	for _, v := range d.Templating.List {
 		if v.Definition == "" {
@@ -86,7 +85,7 @@ func TestDashboard(t *testing.T) {
 		query, ok := strings.CutPrefix(v.Definition, "label_values(")
 		at := strings.LastIndexByte(query, ',')
 		if !ok || at < 0 {
-			t.Errorf("%s: %q is no query for the values of a label", v.Name, v.Definition)
+			t.Errorf("%s: %q is not a label_values query", v.Name, v.Definition)
 			continue
 		}
 		have.check(t, v.Name, variables.Replace(query[:at]))
@@ -94,7 +93,7 @@ func TestDashboard(t *testing.T) {
 	ids := map[int]bool{}
 	for _, p := range d.Panels {
 		if ids[p.ID] || p.GridPos.W == 0 || p.GridPos.X+p.GridPos.W > 24 || p.Title == "" {
-			t.Errorf("%q: has no number, place or title of its own", p.Title)
+			t.Errorf("%q: duplicate ID, invalid position or missing title", p.Title)
 		}
 		ids[p.ID] = true
 		if p.Type != "row" && len(p.Targets) == 0 {
@@ -106,14 +105,14 @@ func TestDashboard(t *testing.T) {
 	}
 }
 
-// figures are the labels of the figures of a server, by name.
-type figures map[string]map[string]bool
+// metrics maps each metric name to its label names.
+type metrics map[string]map[string]bool
 
-// byPrometheus are figures and labels that do not come from the server.
+// byPrometheus lists the metrics and labels that Prometheus itself adds.
 var byPrometheus = []string{"up", "job", "instance"}
 
-// check reports what is wrong with a query, and what it asks for that no server has.
-func (f figures) check(t *testing.T, where, query string) {
+// check fails the test if the query is invalid or uses an unknown metric or label.
+func (f metrics) check(t *testing.T, where, query string) {
 	t.Helper()
 	expr, err := parser.NewParser(parser.Options{}).ParseExpr(query)
 	if err != nil {
@@ -139,8 +138,8 @@ func (f figures) check(t *testing.T, where, query string) {
 	})
 }
 
-// scraped returns the figures of a server in a cluster of two, once it has all of them.
-func scraped(t *testing.T) figures {
+// clusterMetrics starts a two-node cluster and returns one server's metrics once all are present.
+func clusterMetrics(t *testing.T) metrics {
 	t.Helper()
 	servers := make([]*broker.Server, 2)
 	authority, err := certtest.New(t.TempDir())
@@ -166,7 +165,7 @@ func scraped(t *testing.T) figures {
 		})
 		must(t, servers[i].WaitReady())
 	}
-	var have figures
+	var have metrics
 	eventually(t, "the servers know each other", func() bool {
 		have = scrape(t, servers[1].Monitor+"/metrics")
 		return have["shoal_route_rtt_seconds"] != nil && have["shoal_member_rtt_seconds"] != nil
@@ -176,30 +175,30 @@ func scraped(t *testing.T) figures {
 
 var documented = regexp.MustCompile("`(shoal_[a-z_]+)`")
 
-// TestMetricsAreDocumented compares the figures that a server has with those that docs/monitoring.md tells of.
+// TestMetricsAreDocumented compares a server's metrics with those in docs/monitoring.md.
 func TestMetricsAreDocumented(t *testing.T) {
-	told := map[string]bool{}
+	inDocs := map[string]bool{}
 	for _, m := range documented.FindAllSubmatch(read(t, "..", "docs", "monitoring.md"), -1) {
-		told[string(m[1])] = true
+		inDocs[string(m[1])] = true
 	}
-	have := scraped(t)
+	have := clusterMetrics(t)
 	for name := range have {
 		base := name
 		for _, suffix := range []string{"_bucket", "_sum", "_count"} {
 			base = strings.TrimSuffix(base, suffix)
 		}
-		if strings.HasPrefix(name, "shoal_") && !told[base] {
+		if strings.HasPrefix(name, "shoal_") && !inDocs[base] {
 			t.Errorf("%s is not documented", base)
 		}
 	}
-	for name := range told {
+	for name := range inDocs {
 		if have[name] == nil && have[name+"_bucket"] == nil {
-			t.Errorf("%s is documented, but not there", name)
+			t.Errorf("%s is documented but not exported", name)
 		}
 	}
 }
 
-func scrape(t *testing.T, url string) figures {
+func scrape(t *testing.T, url string) metrics {
 	t.Helper()
 	r, err := http.Get(url)
 	must(t, err)
@@ -211,7 +210,7 @@ func scrape(t *testing.T, url string) figures {
 	textParser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := textParser.TextToMetricFamilies(r.Body)
 	must(t, err)
-	have := figures{}
+	have := metrics{}
 	for name, family := range families {
 		labels := map[string]bool{}
 		for _, m := range family.GetMetric() {

@@ -16,23 +16,23 @@ var runbooks = map[string]struct {
 	before   func(s *site)
 	after    func(s *site)
 }{
-	"Start a cluster": {machines: 3, after: (*site).meshed, before: func(s *site) {
+	"Start a cluster": {machines: 3, after: (*site).awaitMesh, before: func(s *site) {
 		s.sharePassword()
-		must(s.t, os.Remove(s.machines["shoal-1"].dir+passwordFile)) // the first server makes it
+		must(s.t, os.Remove(s.machines["shoal-1"].dir+passwordFile)) // the first server creates it
 	}},
 	"Upgrade": {machines: 3, before: func(s *site) {
 		s.startAll()
 		m := s.machines["shoal-1"]
-		program, err := os.ReadFile(m.dir + installed)
+		program, err := os.ReadFile(m.dir + installPath)
 		must(s.t, err)
 		must(s.t, os.WriteFile(m.dir+"/shoal-new", program, 0o600))
-	}, after: (*site).meshed},
+	}, after: (*site).awaitMesh},
 	"Replace a machine": {machines: 4, before: func(s *site) { s.startAll("shoal-1", "shoal-2", "shoal-3") },
 		after: func(s *site) {
 			gone := s.machines["shoal-3"].servers["shoal"]
-			ends(s.t, gone.cmd, gone.ended)
+			awaitExit(s.t, gone.cmd, gone.ended)
 			delete(s.machines, "shoal-3")
-			s.meshed()
+			s.awaitMesh()
 		}},
 	"Rotate the keys of gossip": {machines: 3, before: func(s *site) {
 		for _, m := range s.machines {
@@ -40,7 +40,7 @@ var runbooks = map[string]struct {
 		}
 		s.startAll()
 	}, after: func(s *site) {
-		s.meshed()
+		s.awaitMesh()
 		for _, m := range s.machines {
 			s.eventually("each server has two keys, the new one first", func() bool {
 				return m.run("head -n 1 /var/lib/shoal/gossip.key") == s.machines["shoal-1"].run("cat new.key") &&
@@ -61,14 +61,14 @@ var runbooks = map[string]struct {
 		m.run("systemctl reload shoal")
 		m.run("SHOAL_USER=successor shoal pub x y -s nats://shoal-2:4222")
 		if out, err := m.try("shoal pub x y -s nats://shoal-2:4222"); err == nil || !refused.MatchString(out) {
-			s.t.Errorf("a user that was taken out: %v, %s", err, out)
+			s.t.Errorf("a removed user: %v, %s", err, out)
 		}
 	}},
 	"Change the password of the cluster": {machines: 3, before: func(s *site) {
 		s.sharePassword()
 		s.startAll()
 	}, after: func(s *site) {
-		s.meshed()
+		s.awaitMesh()
 		if got := s.machines["shoal-2"].run("cat " + passwordFile); got == password {
 			s.t.Error("the password is the same as before")
 		}
@@ -81,17 +81,17 @@ var runbooks = map[string]struct {
 		for _, file := range []string{"server", "server-key", "cluster", "cluster-key"} {
 			must(s.t, os.Rename(m.dir+"/etc/shoal/tls/"+file+".pem", m.dir+"/"+file+".pem"))
 		}
-	}, after: (*site).meshed},
-	"When the network is split": {machines: 3, before: (*site).startEvery, after: (*site).meshed},
+	}, after: (*site).awaitMesh},
+	"When the network is split": {machines: 3, before: (*site).startEvery, after: (*site).awaitMesh},
 	"After a power cut": {machines: 3, before: func(s *site) {
 		s.startAll()
-		s.meshed()
+		s.awaitMesh()
 		for _, m := range s.machines {
 			must(s.t, m.servers["shoal"].cmd.Process.Kill())
 			<-m.servers["shoal"].ended
 			delete(m.servers, "shoal")
 		}
-	}, after: (*site).meshed},
+	}, after: (*site).awaitMesh},
 	"Migrate from nats-server": {machines: 3, before: func(s *site) {
 		file, err := os.ReadFile("testdata/nats.conf")
 		must(s.t, err)
@@ -99,13 +99,13 @@ var runbooks = map[string]struct {
 			m.write("/etc/nats/nats.conf", strings.ReplaceAll(string(file), "PASSWORD", password))
 			m.start("nats-server")
 		}
-	}, after: (*site).meshed},
+	}, after: (*site).awaitMesh},
 }
 
-// passwordFile has the password of the cluster.
+// passwordFile holds the cluster password.
 const passwordFile = "/var/lib/shoal/password"
 
-// sharePassword is whoever brings the file with it from the first machine to the others.
+// sharePassword simulates copying the password file from the first machine to the others.
 func (s *site) sharePassword() {
 	for _, m := range s.machines {
 		if m.name != "shoal-1" {
@@ -115,10 +115,10 @@ func (s *site) sharePassword() {
 	}
 }
 
-// refused is what clients say whom a server does not let in.
+// refused matches a client's error when the server rejects its credentials.
 var refused = regexp.MustCompile(`does not accept these credentials|authorization violation`)
 
-// startAll starts servers on machines, on all if no names are given.
+// startAll starts the servers on the named machines, or on all machines if names is empty.
 func (s *site) startAll(names ...string) {
 	s.t.Helper()
 	for name, m := range s.machines {
@@ -126,7 +126,7 @@ func (s *site) startAll(names ...string) {
 			m.start("shoal")
 		}
 	}
-	s.meshed()
+	s.awaitMesh()
 }
 
 func (s *site) startEvery() { s.startAll() }
@@ -136,8 +136,8 @@ func (s *site) eventually(what string, ok func() bool) {
 	eventually(s.t, what, ok)
 }
 
-// meshed waits until every server that runs has routes to all others, and all are active.
-func (s *site) meshed() {
+// awaitMesh waits until all running servers are active and have routes to each other.
+func (s *site) awaitMesh() {
 	s.t.Helper()
 	running := 0
 	for _, m := range s.machines {
@@ -160,8 +160,8 @@ var (
 	line    = regexp.MustCompile(`(?ms)^(shoal-\d)# (.*?)\n(\z|shoal-\d# )`)
 )
 
-// typeAll types all commands in a text, each on the machine that its prompt names.
-func (s *site) typeAll(text string) {
+// runCommands runs the commands in the console blocks of text, each on the machine in its prompt.
+func (s *site) runCommands(text string) {
 	s.t.Helper()
 	for _, found := range block.FindAllStringSubmatch(text, -1) {
 		for rest := found[1]; rest != ""; {
@@ -177,7 +177,7 @@ func (s *site) typeAll(text string) {
 	}
 }
 
-// needPrograms skips a test if what operators type cannot be run here.
+// needPrograms skips the test if a program that the documented commands use is missing.
 func needPrograms(t *testing.T) {
 	t.Helper()
 	for _, program := range []string{"bash", "curl", "openssl"} {
@@ -205,12 +205,12 @@ func TestRunbooks(t *testing.T) {
 		t.Run(title, func(t *testing.T) {
 			book, ok := runbooks[title]
 			if !ok {
-				t.Fatal("nobody knows how to prepare this")
+				t.Fatal("this runbook has no entry in runbooks")
 			}
 			t.Parallel()
 			s := newSite(t, book.machines)
 			book.before(s)
-			s.typeAll(text[at[1]:end])
+			s.runCommands(text[at[1]:end])
 			book.after(s)
 		})
 	}

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// harden does what docs/security.md says of a hardened server, on all machines, but starts nothing. It returns the
-// commands with which a client tries them.
+// harden applies the hardened setup from docs/security.md to all machines, but starts no server. It returns
+// the documented client commands.
 func (s *site) harden() (client string) {
 	s.t.Helper()
 	content, err := os.ReadFile("../../docs/security.md")
@@ -17,11 +17,11 @@ func (s *site) harden() (client string) {
 	file := regexp.MustCompile("(?ms)^```\n(# /etc/shoal/shoal.conf.*?)^```").FindStringSubmatch(text)
 	blocks := block.FindAllString(text, -1)
 	if file == nil || len(blocks) != 2 {
-		s.t.Fatalf("there is no file, or there are %d parts instead of two", len(blocks))
+		s.t.Fatalf("want a config file and two console blocks, found %d blocks", len(blocks))
 	}
 	first := s.machines["shoal-1"]
-	// There is no DNS for addresses of the loopback interface.
-	s.typeAll(strings.ReplaceAll(blocks[0], `s/,$//`, `s/,$//; s/DNS:\(127[.0-9]*\)/IP:\1/g`))
+	// Loopback addresses have no DNS names, so put IP addresses in the certificates.
+	s.runCommands(strings.ReplaceAll(blocks[0], `s/,$//`, `s/,$//; s/DNS:\(127[.0-9]*\)/IP:\1/g`))
 	for name, m := range s.machines {
 		m.configure(file[1])
 		must(s.t, os.Mkdir(m.dir+"/etc/shoal/tls", 0o700))
@@ -36,16 +36,16 @@ func (s *site) harden() (client string) {
 	return blocks[1]
 }
 
-// TestHardenedServer starts hardened servers, and then tries what must not work.
+// TestHardenedServer starts hardened servers and checks that they refuse unauthorized access.
 func TestHardenedServer(t *testing.T) {
 	needPrograms(t)
 	s := newSite(t, 3)
 	client := s.harden()
 	s.startAll()
-	s.typeAll(client)
+	s.runCommands(client)
 
 	first := s.machines["shoal-1"]
-	// Somebody listens, on another server than who publishes.
+	// The subscriber and the publisher use different servers.
 	ours := " --tlscacert ca.pem --tlscert app.pem --tlskey app-key.pem"
 	out := first.run("shoal bench orders.bench -s tls://shoal-1:4222,tls://shoal-3:4222 --rate 100 --duration 1s" + ours)
 	if !strings.Contains(out, "Every message arrived once") {
@@ -55,7 +55,7 @@ func TestHardenedServer(t *testing.T) {
 		{"without TLS", `exec 3<>/dev/tcp/shoal-2/4222; printf 'CONNECT {"user":"app","pass":"%s"}\r\nPING\r\n' "$SHOAL_PASS" >&3; ` +
 			`timeout 20 cat <&3 | grep -aq PONG || { echo no PONG; false; }`, "no PONG"},
 		{"without a certificate", "shoal pub orders.new x -s tls://shoal-2:4222 --tlscacert ca.pem", "certificate|tls error"},
-		{"with one of another authority", "shoal pub orders.new x -s tls://shoal-2:4222 --tlscacert ca.pem " +
+		{"with a certificate from another authority", "shoal pub orders.new x -s tls://shoal-2:4222 --tlscacert ca.pem " +
 			`--tlscert "$(ls cluster-1*[0-9].pem | head -n 1)" --tlskey "$(ls cluster-1*-key.pem | head -n 1)"`, "certificate|tls error"},
 		{"with a wrong password", "shoal pub orders.new x -s tls://shoal-2:4222 --password wrong" + ours, refused.String()},
 		{"to another subject", "shoal pub other x -s tls://shoal-2:4222" + ours, "ermission"},

@@ -17,15 +17,15 @@ func TestServiceTimes(t *testing.T) {
 	s := service(t)
 	stop, err := strconv.Atoi(s["TimeoutStopSec"])
 	must(t, err)
-	if least := lameDuck(t) + 10*time.Second; time.Duration(stop)*time.Second < least {
+	if least := defaultLameDuck(t) + 10*time.Second; time.Duration(stop)*time.Second < least {
 		t.Errorf("TimeoutStopSec is %d s, a lame duck takes up to %v", stop, least)
 	}
 	if s["Type"] != "notify" || s["WatchdogSec"] == "" {
-		t.Errorf("the unit does not listen to the server: %v", s)
+		t.Errorf("the unit needs Type=notify and WatchdogSec: %v", s)
 	}
 }
 
-// TestServiceRuns does with the unit what systemd does.
+// TestServiceRuns starts, reloads, restarts and stops the unit as systemd would.
 func TestServiceRuns(t *testing.T) {
 	m := newSite(t, 1).machines["shoal-1"]
 	m.systemctl("start", "shoal")
@@ -44,11 +44,12 @@ func TestServiceRuns(t *testing.T) {
 	m.systemctl("stop", "shoal")
 }
 
-// TestServiceNeedsSecrets makes sure that nobody runs a server with the secrets of an example.
+// TestServiceNeedsSecrets checks that the example config is rejected until its placeholder secrets are
+// replaced.
 func TestServiceNeedsSecrets(t *testing.T) {
 	binary, err := broker.Shoal.Binary()
 	must(t, err)
-	out, err := exec.Command(binary, "-t", "-c", filepath.Join(files, "systemd", "shoal.conf")).CombinedOutput()
+	out, err := exec.Command(binary, "-t", "-c", filepath.Join(deployDir, "systemd", "shoal.conf")).CombinedOutput()
 	if want := "looks like a bcrypt hash but is damaged"; err == nil || !strings.Contains(string(out), want) {
 		t.Errorf("%q is missing in\n%s", want, out)
 	}
@@ -61,7 +62,7 @@ func TestServiceVerify(t *testing.T) {
 	binary, err := broker.Shoal.Binary()
 	must(t, err)
 	path := filepath.Join(t.TempDir(), "shoal.service")
-	content := strings.ReplaceAll(string(read(t, "systemd", "shoal.service")), installed, binary)
+	content := strings.ReplaceAll(string(read(t, "systemd", "shoal.service")), installPath, binary)
 	must(t, os.WriteFile(path, []byte(content), 0o600))
 	if out, err := exec.Command("systemd-analyze", "verify", path).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)

@@ -1,9 +1,3 @@
-// Command monitorcost measures what it costs a shoal node to be looked at.
-//
-// Ten thousand clients are connected and silent. One publisher sends to one subscriber as fast as it can, in
-// pairs of runs: one while nobody looks, one while /connz and /metrics are asked for every second. The order
-// within the pairs alternates, so that what else happens on the machine hits both alike. It prints the median
-// of the ratios of the rates, with quartiles, and how long the answers took.
 package main
 
 import (
@@ -32,7 +26,7 @@ func main() {
 	clients := flag.Int("clients", 10000, "`number` of clients that are connected")
 	pairs := flag.Int("pairs", 15, "`number` of pairs of runs")
 	length := flag.Duration("duration", 2*time.Second, "`time` of a run")
-	pages := flag.String("pages", "/connz,/metrics", "`pages` that are asked for every second")
+	pages := flag.String("pages", "/connz,/metrics", "`pages` to fetch every second")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
@@ -57,7 +51,7 @@ func run(ctx context.Context, clients, pairs int, length time.Duration, pages []
 	if err := server.WaitReady(); err != nil {
 		return err
 	}
-	held, err := hold(server.Addr, clients)
+	held, err := connectIdle(server.Addr, clients)
 	defer func() {
 		for _, nc := range held {
 			nc.Close()
@@ -66,8 +60,8 @@ func run(ctx context.Context, clients, pairs int, length time.Duration, pages []
 	if err != nil {
 		return err
 	}
-	w := watcher{base: server.Monitor, pages: pages}
-	if _, err := measure(ctx, server, length); err != nil { // a run to warm up
+	s := scraper{base: server.Monitor, pages: pages}
+	if _, err := measure(ctx, server, length); err != nil { // warm-up run
 		return err
 	}
 	var ratios, rates []float64
@@ -77,31 +71,31 @@ func run(ctx context.Context, clients, pairs int, length time.Duration, pages []
 			if (i+k)%2 == 0 {
 				alone, err = measure(ctx, server, length)
 			} else {
-				watched, err = w.during(ctx, func() (float64, error) { return measure(ctx, server, length) })
+				watched, err = s.during(ctx, func() (float64, error) { return measure(ctx, server, length) })
 			}
 			if err != nil {
 				return err
 			}
 		}
 		ratios, rates = append(ratios, watched/alone), append(rates, alone)
-		fmt.Printf("pair %2d: %8.0f messages/s alone, %8.0f watched, ratio %.3f\n", i+1, alone, watched, watched/alone)
+		fmt.Printf("pair %2d: %8.0f messages/s without monitoring, %8.0f with it, ratio %.3f\n", i+1, alone, watched, watched/alone)
 	}
-	fmt.Printf("%d clients, %.0f messages/s alone; watched they are %.3f of that (quartiles %.3f and %.3f)\n",
+	fmt.Printf("%d clients, %.0f messages/s without monitoring; ratio with monitoring %.3f (quartiles %.3f and %.3f)\n",
 		clients, quantile(rates, 0.5), quantile(ratios, 0.5), quantile(ratios, 0.25), quantile(ratios, 0.75))
-	busy, err := w.processorTime(ctx, server)
+	busy, err := s.cpuPerSecond(ctx, server)
 	if err != nil {
 		return err
 	}
-	fmt.Printf("while nothing else happens, the node works %v in a second for that\n", busy)
+	fmt.Printf("monitoring costs an idle node %v of CPU time per second\n", busy)
 	for _, page := range pages {
-		fmt.Printf("%s: %d answers of %d bytes, median %v\n", page, len(w.took[page]), w.size[page],
-			time.Duration(quantile(w.took[page], 0.5)).Round(100*time.Microsecond))
+		fmt.Printf("%s: %d responses of %d bytes, median %v\n", page, len(s.took[page]), s.size[page],
+			time.Duration(quantile(s.took[page], 0.5)).Round(100*time.Microsecond))
 	}
 	return nil
 }
 
-// hold connects clients that say hello, and subscribe, and are silent from then on.
-func hold(addr string, n int) (held []net.Conn, err error) {
+// connectIdle connects n clients that subscribe and then stay idle.
+func connectIdle(addr string, n int) (held []net.Conn, err error) {
 	for i := range n {
 		nc, err := net.Dial("tcp", addr)
 		if err != nil {
@@ -122,7 +116,7 @@ func hold(addr string, n int) (held []net.Conn, err error) {
 	return held, nil
 }
 
-// measure returns how many messages a second go from one publisher to one subscriber.
+// measure returns the messages per second from one publisher to one subscriber.
 func measure(ctx context.Context, server *broker.Server, length time.Duration) (float64, error) {
 	program, err := server.Kind.Binary()
 	if err != nil {
@@ -148,25 +142,25 @@ func measure(ctx context.Context, server *broker.Server, length time.Duration) (
 	return result.Delivered.PerSecond, nil
 }
 
-// watcher asks for pages.
-type watcher struct {
+// scraper polls monitoring endpoints.
+type scraper struct {
 	base  string
 	pages []string
 	took  map[string][]float64 // nanoseconds by page
 	size  map[string]int64
 }
 
-// during asks for all pages every second while f runs.
-func (w *watcher) during(ctx context.Context, f func() (float64, error)) (float64, error) {
+// during fetches all pages every second while f runs.
+func (s *scraper) during(ctx context.Context, f func() (float64, error)) (float64, error) {
 	ctx, stop := context.WithCancel(ctx)
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	var failed error
-	asking.Go(func() {
+	wg.Go(func() {
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
 		for ctx.Err() == nil {
-			for _, page := range w.pages {
-				if err := w.ask(ctx, page); err != nil && ctx.Err() == nil {
+			for _, page := range s.pages {
+				if err := s.fetch(ctx, page); err != nil && ctx.Err() == nil {
 					failed = err
 				}
 			}
@@ -178,13 +172,13 @@ func (w *watcher) during(ctx context.Context, f func() (float64, error)) (float6
 	})
 	rate, err := f()
 	stop()
-	asking.Wait()
+	wg.Wait()
 	return rate, errors.Join(err, failed)
 }
 
-func (w *watcher) ask(ctx context.Context, page string) error {
+func (s *scraper) fetch(ctx context.Context, page string) error {
 	begun := time.Now()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, w.base+page, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.base+page, nil)
 	if err != nil {
 		return err
 	}
@@ -200,15 +194,15 @@ func (w *watcher) ask(ctx context.Context, page string) error {
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", page, response.Status)
 	}
-	if w.took == nil {
-		w.took, w.size = make(map[string][]float64), make(map[string]int64)
+	if s.took == nil {
+		s.took, s.size = make(map[string][]float64), make(map[string]int64)
 	}
-	w.took[page], w.size[page] = append(w.took[page], float64(time.Since(begun))), n
+	s.took[page], s.size[page] = append(s.took[page], float64(time.Since(begun))), n
 	return nil
 }
 
-// processorTime returns how much the server works in a second for who looks at it.
-func (w *watcher) processorTime(ctx context.Context, server *broker.Server) (time.Duration, error) {
+// cpuPerSecond returns the CPU time per second that scraping adds to an idle server.
+func (s *scraper) cpuPerSecond(ctx context.Context, server *broker.Server) (time.Duration, error) {
 	const span = 10 * time.Second
 	rest := func() (float64, error) {
 		select {
@@ -225,20 +219,20 @@ func (w *watcher) processorTime(ctx context.Context, server *broker.Server) (tim
 		case 1:
 			_, err = rest()
 		case 2:
-			_, err = w.during(ctx, rest)
+			_, err = s.during(ctx, rest)
 		}
 		if err != nil {
 			return 0, err
 		}
-		if used[i], err = workedBy(server.PID()); err != nil {
+		if used[i], err = cpuTime(server.PID()); err != nil {
 			return 0, err
 		}
 	}
 	return (used[2] - 2*used[1] + used[0]) / time.Duration(span/time.Second), nil
 }
 
-// workedBy returns the processor time that a process has used.
-func workedBy(pid int) (time.Duration, error) {
+// cpuTime returns the CPU time that a process has used.
+func cpuTime(pid int) (time.Duration, error) {
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {
 		return 0, err
@@ -247,7 +241,7 @@ func workedBy(pid int) (time.Duration, error) {
 	for _, thread := range threads {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/schedstat", pid, thread.Name()))
 		if err != nil {
-			continue // it has just ended
+			continue // the thread has just exited
 		}
 		var ns int64
 		if _, err := fmt.Sscan(string(text), &ns); err != nil {
@@ -258,7 +252,7 @@ func workedBy(pid int) (time.Duration, error) {
 	return sum, nil
 }
 
-// quantile returns the value below which that share of the values is.
+// quantile returns the given quantile of values, without interpolation.
 func quantile(values []float64, share float64) float64 {
 	if len(values) == 0 {
 		return 0

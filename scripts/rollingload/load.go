@@ -14,22 +14,22 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// options say how much load there is.
+// options sets the size of the load.
 type options struct {
 	servers  []string
-	rate     int // messages per second, of all publishers together
-	requests int // requests per second, likewise
-	readers  int // subscribers, and as many responders, on each node
+	rate     int // total messages per second
+	requests int // total requests per second
+	readers  int // number of subscribers, and of responders, per node
 }
 
 const (
 	subject        = "rolling.messages"
 	requestSubject = "rolling.requests"
 	payloadSize    = 128
-	requestTime    = 3 * time.Second // longer than any client is without a connection
+	requestTimeout = 3 * time.Second // longer than any reconnect
 )
 
-// load is all clients and what they have seen.
+// load holds all clients and their statistics.
 type load struct {
 	options
 	steps       steps
@@ -37,16 +37,16 @@ type load struct {
 	subscribers []*subscriber
 	requesters  []*client
 	responders  []*client
-	asked       requests
+	requestLog  requests
 
-	stop  chan struct{}
-	works sync.WaitGroup
+	stop chan struct{}
+	wg   sync.WaitGroup
 }
 
-// client is a connection and when it was cut.
+// client is a connection and its history of reconnects.
 type client struct {
 	*nats.Conn
-	moves moves
+	reconnects reconnects
 }
 
 type publisher struct {
@@ -61,8 +61,8 @@ type subscriber struct {
 
 func newLoad(o options) *load { return &load{options: o, stop: make(chan struct{})} }
 
-// connect connects a client to one of the nodes. It knows them all and chooses at random, as an
-// application should, so that it takes some attempts for the first connection to be where it is wanted.
+// connect connects a client to the given node. Like a real application, the client knows all nodes and picks
+// one at random, so connect retries until it picks the right one.
 func (l *load) connect(node int, name string) (*client, error) {
 	for range 1000 {
 		c := &client{}
@@ -71,9 +71,9 @@ func (l *load) connect(node int, name string) (*client, error) {
 			nats.Name(fmt.Sprintf("%s-%d", name, node+1)),
 			nats.MaxReconnects(-1),
 			nats.ReconnectWait(100*time.Millisecond),
-			nats.DisconnectErrHandler(func(*nats.Conn, error) { c.moves.closed(time.Now()) }),
-			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // what it costs is counted
-			nats.ReconnectHandler(func(*nats.Conn) { c.moves.made(time.Now()) }),
+			nats.DisconnectErrHandler(func(*nats.Conn, error) { c.reconnects.closed(time.Now()) }),
+			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // errors show up as lost messages
+			nats.ReconnectHandler(func(*nats.Conn) { c.reconnects.reopened(time.Now()) }),
 		)
 		if err != nil {
 			return nil, fmt.Errorf("connect to %s: %w", strings.Join(l.servers, ", "), err)
@@ -86,7 +86,7 @@ func (l *load) connect(node int, name string) (*client, error) {
 	return nil, fmt.Errorf("the library never chooses %s", l.servers[node])
 }
 
-// start connects all clients, and has them work.
+// start connects all clients and starts the traffic.
 func (l *load) start() error {
 	for node := range l.servers {
 		if err := l.startReaders(node); err != nil {
@@ -108,7 +108,7 @@ func (l *load) start() error {
 		}
 		l.requesters = append(l.requesters, c)
 		l.every(l.share(l.requests, node), func(now time.Time) {
-			l.works.Go(func() { l.ask(node, now) })
+			l.wg.Go(func() { l.sendRequest(node, now) })
 		})
 	}
 	return nil
@@ -145,17 +145,17 @@ func (l *load) startReaders(node int) error {
 	return nil
 }
 
-// share is the part of a rate that a node has.
+// share returns a node's part of a total rate.
 func (l *load) share(rate, node int) int {
 	return rate/len(l.servers) + min(1, max(0, rate%len(l.servers)-node))
 }
 
-// every calls do so many times a second until the load ends. What is late is made up for.
+// every calls do rate times per second until the load stops. It catches up after a delay.
 func (l *load) every(rate int, do func(now time.Time)) {
 	if rate == 0 {
 		return
 	}
-	l.works.Go(func() {
+	l.wg.Go(func() {
 		tick := time.NewTicker(max(time.Second/time.Duration(rate), 2*time.Millisecond))
 		defer tick.Stop()
 		began, done := time.Now(), 0
@@ -172,26 +172,26 @@ func (l *load) every(rate int, do func(now time.Time)) {
 	})
 }
 
-// publish sends the next message of a publisher: its number among the publishers, and its own.
+// publish sends the next message, which holds the publisher's index and a sequence number.
 func (p *publisher) publish(node int, now time.Time) {
 	data := make([]byte, payloadSize)
 	binary.BigEndian.PutUint32(data, uint32(node))
 	binary.BigEndian.PutUint64(data[4:], uint64(p.next(now)))
-	_ = p.Publish(subject, data) // what it cannot keep while it has no connection is lost, and counted
+	_ = p.Publish(subject, data) // a message that overflows the reconnect buffer counts as lost
 }
 
 func (s *subscriber) message(m *nats.Msg) {
 	s.received.message(int(binary.BigEndian.Uint32(m.Data)), int(binary.BigEndian.Uint64(m.Data[4:])), time.Now())
 }
 
-func (l *load) ask(node int, now time.Time) {
-	_, err := l.requesters[node].Request(requestSubject, nil, requestTime)
-	l.asked.add(request{node, now, time.Since(now), err})
+func (l *load) sendRequest(node int, now time.Time) {
+	_, err := l.requesters[node].Request(requestSubject, nil, requestTimeout)
+	l.requestLog.add(request{node, now, time.Since(now), err})
 }
 
-// waitUntilReady returns when everybody hears everybody.
-func (l *load) waitUntilReady(patience time.Duration) error {
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+// waitUntilReady waits until messages and requests flow between all clients.
+func (l *load) waitUntilReady(timeout time.Duration) error {
+	for end := time.Now().Add(timeout); ; time.Sleep(10 * time.Millisecond) {
 		missing := l.missing()
 		if missing == nil || time.Now().After(end) {
 			return missing
@@ -199,16 +199,17 @@ func (l *load) waitUntilReady(patience time.Duration) error {
 	}
 }
 
-// missing says what does not get through, even before anything is upgraded.
+// missing returns an error if a subscriber has no message from some publisher yet, or a requester has no
+// response yet.
 func (l *load) missing() error {
 	for i, s := range l.subscribers {
-		if p := s.received.unheard(); p >= 0 {
-			return fmt.Errorf("subscriber %d on %s hears nothing from the publisher on %s", i,
+		if p := s.received.silentPublisher(); p >= 0 {
+			return fmt.Errorf("subscriber %d on %s receives nothing from the publisher on %s", i,
 				s.ConnectedServerName(), l.publishers[p].ConnectedServerName())
 		}
 	}
 	answered := make([]bool, len(l.requesters))
-	for _, r := range l.asked.all() {
+	for _, r := range l.requestLog.all() {
 		answered[r.requester] = answered[r.requester] || r.err == nil
 	}
 	if i := slices.Index(answered, false); i >= 0 {
@@ -217,17 +218,17 @@ func (l *load) missing() error {
 	return nil
 }
 
-// finish ends the load, and waits for what is still on its way.
-func (l *load) finish(patience time.Duration) {
+// finish stops the load and waits for messages in flight.
+func (l *load) finish(timeout time.Duration) {
 	close(l.stop)
-	l.works.Wait()
+	l.wg.Wait()
 	total := func() (n int) {
 		for _, s := range l.subscribers {
 			n += s.received.count()
 		}
 		return n
 	}
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(timeout); time.Now().Before(end); {
 		before := total()
 		time.Sleep(500 * time.Millisecond)
 		if total() == before {
@@ -253,15 +254,15 @@ func (l *load) close() {
 	}
 }
 
-// writePlaces tells how many clients each node has.
-func (l *load) writePlaces(w io.Writer) {
-	places := map[string]int{}
+// writeClientCounts prints the number of clients on each node.
+func (l *load) writeClientCounts(w io.Writer) {
+	counts := map[string]int{}
 	for _, c := range l.clients() {
-		places[c.ConnectedServerName()]++
+		counts[c.ConnectedServerName()]++
 	}
 	var list []string
-	for _, name := range slices.Sorted(maps.Keys(places)) {
-		list = append(list, fmt.Sprintf("%s has %d", name, places[name]))
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		list = append(list, fmt.Sprintf("%s has %d", name, counts[name]))
 	}
 	fmt.Fprintf(w, "Clients: %s.\n", strings.Join(list, ", "))
 }

@@ -1,11 +1,3 @@
-// Rollingload is the load under which scripts/rolling-upgrade replaces the nodes of a cluster: on
-// every node it has subscribers, responders, a publisher and a requester, made with nats.go as
-// applications make them. In the end it tells what they saw: what was received, lost or duplicated,
-// how long nothing came, and which requests failed.
-//
-// It prints "ready" when all of it works. Then every line of standard input is the title of a step
-// that begins, and the end of standard input is the end of the load. The exit status is 1 if more was
-// lost than may be lost with a connection that is closed.
 package main
 
 import (
@@ -53,6 +45,6 @@ func run(o options) error {
 	fmt.Println()
 	r := l.report()
 	r.write(os.Stdout)
-	l.writePlaces(os.Stdout)
+	l.writeClientCounts(os.Stdout)
 	return r.verdict()
 }

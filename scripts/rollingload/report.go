@@ -12,36 +12,37 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// report is what the clients saw, step by step.
+// report holds the clients' statistics for each step.
 type report struct{ steps []stepReport }
 
 type stepReport struct {
 	title         string
 	moved, stayed subscriberReport
-	asked         requestReport
+	requests      requestReport
 }
 
-// subscriberReport is about the subscribers that had to move in a step, or about those that had not.
+// subscriberReport holds one step's statistics for the subscribers that reconnected, or for those that did
+// not.
 type subscriberReport struct {
-	subscribers int
-	received    int
-	duplicates  int
-	moving      int // lost while the subscriber was between two connections
-	sending     int // lost while the publisher was
-	lost        int // for no such reason
-	gap         time.Duration
+	subscribers    int
+	received       int
+	duplicates     int
+	subscriberDown int // lost while the subscriber was reconnecting
+	publisherDown  int // lost while the publisher was reconnecting
+	lost           int // lost without explanation
+	gap            time.Duration
 }
 
-// requestReport is about the requests of a step.
+// requestReport holds the request statistics of one step.
 type requestReport struct {
 	answered int
-	cut      int // failed with the connection of the requester or of a responder
-	failed   int // for no such reason
+	cut      int // failed while the requester or a responder was reconnecting
+	failed   int // failed without explanation
 	slowest  time.Duration
 	example  error
 }
 
-// report compares what was sent with what came.
+// report compares the sent messages with the received ones.
 func (l *load) report() *report {
 	r := &report{}
 	titles := l.steps.list()
@@ -57,15 +58,15 @@ func (l *load) report() *report {
 }
 
 func (l *load) reportSubscriber(r *report, s *subscriber) {
-	own := s.moves.all()
-	has := make([]bool, len(r.steps)) // moved in that step
+	own := s.reconnects.all()
+	reconnected := make([]bool, len(r.steps)) // indexed by step
 	for _, m := range own {
 		if step := l.steps.at(m.closed); step >= 0 {
-			has[step] = true
+			reconnected[step] = true
 		}
 	}
 	part := func(step int) *subscriberReport {
-		if has[step] {
+		if reconnected[step] {
 			return &r.steps[step].moved
 		}
 		return &r.steps[step].stayed
@@ -80,7 +81,7 @@ func (l *load) reportSubscriber(r *report, s *subscriber) {
 		p.gap = max(p.gap, gap)
 	}
 	for i, publisher := range l.publishers {
-		cuts := publisher.moves.all()
+		cuts := publisher.reconnects.all()
 		counts := s.received.counts[i]
 		for number, sent := range publisher.all() {
 			step := l.steps.at(sent)
@@ -97,9 +98,9 @@ func (l *load) reportSubscriber(r *report, s *subscriber) {
 				p.received++
 				p.duplicates += count - 1
 			case during(own, sent, sent):
-				p.moving++
+				p.subscriberDown++
 			case during(cuts, sent, sent):
-				p.sending++
+				p.publisherDown++
 			default:
 				p.lost++
 			}
@@ -108,25 +109,26 @@ func (l *load) reportSubscriber(r *report, s *subscriber) {
 }
 
 func (l *load) reportRequests(r *report) {
-	responders := make([][]move, len(l.responders))
+	responders := make([][]reconnect, len(l.responders))
 	for i, c := range l.responders {
-		responders[i] = c.moves.all()
+		responders[i] = c.reconnects.all()
 	}
-	for _, one := range l.asked.all() {
+	for _, one := range l.requestLog.all() {
 		step := l.steps.at(one.sent)
 		if step < 0 {
 			continue
 		}
-		a := &r.steps[step].asked
+		a := &r.steps[step].requests
 		a.slowest = max(a.slowest, one.took)
 		if one.err == nil {
 			a.answered++
 			continue
 		}
-		// Without a responder nobody has been asked whose connection could have been cut.
-		cut := during(l.requesters[one.requester].moves.all(), one.sent, one.sent.Add(one.took))
-		for _, moves := range responders {
-			cut = cut || !errors.Is(one.err, nats.ErrNoResponders) && during(moves, one.sent, one.sent)
+		// A responder's reconnect does not explain a no-responders error, because no responder got the
+		// request.
+		cut := during(l.requesters[one.requester].reconnects.all(), one.sent, one.sent.Add(one.took))
+		for _, list := range responders {
+			cut = cut || !errors.Is(one.err, nats.ErrNoResponders) && during(list, one.sent, one.sent)
 		}
 		if cut {
 			a.cut++
@@ -154,8 +156,8 @@ func (r *report) write(out io.Writer) {
 			*subscriberReport
 		}{{"moved", &s.moved}, {"stayed", &s.stayed}} {
 			if part.subscribers > 0 {
-				row(title, fmt.Sprintf("%d %s", part.subscribers, part.name), grouped(part.received),
-					grouped(part.moving+part.sending+part.lost), grouped(part.moving), grouped(part.sending),
+				row(title, fmt.Sprintf("%d %s", part.subscribers, part.name), withCommas(part.received),
+					withCommas(part.subscriberDown+part.publisherDown+part.lost), withCommas(part.subscriberDown), withCommas(part.publisherDown),
 					part.duplicates, milliseconds(part.gap))
 				title = ""
 			}
@@ -165,14 +167,14 @@ func (r *report) write(out io.Writer) {
 	fmt.Fprintln(out)
 	row("", "REQUESTS", "ANSWERED", "CUT OFF", "FAILED", "SLOWEST")
 	for _, s := range r.steps {
-		a := &s.asked
-		row(s.title, grouped(a.answered+a.cut+a.failed), grouped(a.answered), a.cut, a.failed, milliseconds(a.slowest))
+		a := &s.requests
+		row(s.title, withCommas(a.answered+a.cut+a.failed), withCommas(a.answered), a.cut, a.failed, milliseconds(a.slowest))
 	}
 	w.Flush()
 	fmt.Fprintln(out)
 }
 
-// verdict returns what must not have happened, nil if nothing of it did.
+// verdict returns an error that lists duplicates and unexplained losses, or nil if there are none.
 func (r *report) verdict() error {
 	var problems []string
 	for _, s := range r.steps {
@@ -183,7 +185,7 @@ func (r *report) verdict() error {
 			{s.moved.lost, "messages lost for no reason by subscribers that moved"},
 			{s.stayed.lost, "messages lost for no reason by subscribers that stayed"},
 			{s.moved.duplicates + s.stayed.duplicates, "messages received twice"},
-			{s.asked.failed, fmt.Sprintf("requests failed that no closed connection explains (%v)", s.asked.example)},
+			{s.requests.failed, fmt.Sprintf("requests failed that no closed connection explains (%v)", s.requests.example)},
 		} {
 			if p.count > 0 {
 				problems = append(problems, fmt.Sprintf("%s: %d %s", s.title, p.count, p.what))
@@ -196,8 +198,8 @@ func (r *report) verdict() error {
 	return errors.New(strings.Join(problems, "\n             "))
 }
 
-// grouped writes a number with commas.
-func grouped(n int) string {
+// withCommas formats n with thousands separators.
+func withCommas(n int) string {
 	text := fmt.Sprint(n)
 	for i := len(text) - 3; i > 0; i -= 3 {
 		text = text[:i] + "," + text[i:]

@@ -16,8 +16,8 @@ func at(seconds float64) time.Time {
 	return began().Add(time.Duration(seconds * float64(time.Second)))
 }
 
-// testLoad has one publisher, and subscribers that got everything in ten seconds, of which the first
-// is before the first step and the last five are the second step.
+// testLoad returns a ten-second load with one publisher and no losses. Step one starts after one second, and
+// step two after five.
 func testLoad(subscribers int) *load {
 	l := newLoad(options{servers: []string{"a"}})
 	p := &publisher{client: &client{}}
@@ -38,27 +38,27 @@ func testLoad(subscribers int) *load {
 	return l
 }
 
-// lose takes messages from what a subscriber has received.
+// lose marks the messages sent between two times as not received.
 func (s *subscriber) lose(from, to float64) {
 	for i := int(from * 100); i < int(to*100); i++ {
 		s.received.counts[0][i] = 0
 	}
 }
 
-func (c *client) move(closed, again float64) {
-	c.moves.closed(at(closed))
-	c.moves.made(at(again))
+func (c *client) reconnect(closed, again float64) {
+	c.reconnects.closed(at(closed))
+	c.reconnects.reopened(at(again))
 }
 
 func TestReport(t *testing.T) {
 	l := testLoad(3)
 	mover, stayer, victim := l.subscribers[0], l.subscribers[1], l.subscribers[2]
-	mover.move(6, 6.5)
+	mover.reconnect(6, 6.5)
 	mover.lose(6, 6.4)
-	l.publishers[0].move(2, 2.2)
+	l.publishers[0].reconnect(2, 2.2)
 	stayer.lose(2, 2.1)
 	victim.lose(8, 8.02)
-	victim.received.message(0, 901, at(10)) // once more
+	victim.received.message(0, 901, at(10)) // a duplicate
 	for _, r := range []request{
 		{sent: at(0.5), err: nats.ErrTimeout},
 		{sent: at(1.5), took: time.Second},
@@ -66,29 +66,29 @@ func TestReport(t *testing.T) {
 		{sent: at(6.1), err: nats.ErrNoResponders},
 		{sent: at(9), err: nats.ErrTimeout},
 	} {
-		l.asked.add(r)
+		l.requestLog.add(r)
 	}
-	l.responders[0].move(6, 6.1)
+	l.responders[0].reconnect(6, 6.1)
 
 	r := l.report()
 	one, two := r.steps[0], r.steps[1]
 	gap := 10 * time.Millisecond
-	if want := (subscriberReport{subscribers: 3, received: 1190, sending: 10, gap: gap}); one.stayed != want {
+	if want := (subscriberReport{subscribers: 3, received: 1190, publisherDown: 10, gap: gap}); one.stayed != want {
 		t.Errorf("in step one, got  %+v\nwant %+v", one.stayed, want)
 	}
 	if want := (subscriberReport{}); one.moved != want {
 		t.Errorf("in step one, got %+v of subscribers that moved", one.moved)
 	}
-	if want := (subscriberReport{subscribers: 1, received: 460, moving: 40, gap: gap}); two.moved != want {
+	if want := (subscriberReport{subscribers: 1, received: 460, subscriberDown: 40, gap: gap}); two.moved != want {
 		t.Errorf("in step two, got  %+v\nwant %+v", two.moved, want)
 	}
 	if want := (subscriberReport{subscribers: 2, received: 998, duplicates: 1, lost: 2, gap: gap}); two.stayed != want {
 		t.Errorf("in step two, got  %+v\nwant %+v", two.stayed, want)
 	}
-	if one.asked != (requestReport{answered: 1, slowest: time.Second}) {
-		t.Errorf("in step one, got %+v", one.asked)
+	if one.requests != (requestReport{answered: 1, slowest: time.Second}) {
+		t.Errorf("in step one, got %+v", one.requests)
 	}
-	if a := two.asked; a.answered != 0 || a.cut != 1 || a.failed != 2 || !errors.Is(a.example, nats.ErrNoResponders) {
+	if a := two.requests; a.answered != 0 || a.cut != 1 || a.failed != 2 || !errors.Is(a.example, nats.ErrNoResponders) {
 		t.Errorf("in step two, got %+v", a)
 	}
 
@@ -117,8 +117,8 @@ func TestReport(t *testing.T) {
 
 func TestVerdictOfFaultlessUpgrade(t *testing.T) {
 	l := testLoad(1)
-	l.subscribers[0].move(6, 7)
-	l.subscribers[0].lose(5.9, 7.1) // the margin included
+	l.subscribers[0].reconnect(6, 7)
+	l.subscribers[0].lose(5.9, 7.1) // within the margin
 	if err := l.report().verdict(); err != nil {
 		t.Error(err)
 	}
@@ -143,9 +143,9 @@ func TestShares(t *testing.T) {
 	}
 }
 
-func TestGrouped(t *testing.T) {
+func TestWithCommas(t *testing.T) {
 	for n, want := range map[int]string{0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
-		if got := grouped(n); got != want {
+		if got := withCommas(n); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// steps are the parts of an upgrade: what happened is told apart by when it happened.
+// steps records when each step of an upgrade began, so that events can be assigned to steps.
 type steps struct {
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	titles []string
 	begins []time.Time
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// published are the messages of one publisher: their times, in the order of their numbers.
+// published records the send times of one publisher's messages, by sequence number.
 type published struct {
-	mu    sync.Mutex // guards the rest
+	mu    sync.Mutex // guards times
 	times []time.Time
 }
 
@@ -26,15 +26,15 @@ func (p *published) all() []time.Time {
 	return p.times
 }
 
-// received is what one subscriber got.
+// received records the messages that one subscriber received.
 type received struct {
 	steps *steps
 
-	mu     sync.Mutex // guards the rest
-	counts [][]uint8  // by publisher and number: how often the message came
+	mu     sync.Mutex // guards the fields below
+	counts [][]uint8  // deliveries, by publisher and sequence number
 	total  int
 	last   time.Time
-	gaps   []time.Duration // by step: the longest time without a message that ended in it
+	gaps   []time.Duration // the longest gap between messages, by the step in which it ended
 }
 
 func newReceived(publishers int, s *steps) *received {
@@ -59,21 +59,21 @@ func (r *received) message(publisher, number int, now time.Time) {
 	r.last = now
 }
 
-// count returns the number of messages that came.
+// count returns the number of messages received.
 func (r *received) count() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.total
 }
 
-// unheard returns a publisher that nothing came from, or -1.
-func (r *received) unheard() int {
+// silentPublisher returns the index of a publisher from which no message has arrived, or -1.
+func (r *received) silentPublisher() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.IndexFunc(r.counts, func(c []uint8) bool { return len(c) == 0 })
 }
 
-// request is one request and what became of it.
+// request is the outcome of one request.
 type request struct {
 	requester int
 	sent      time.Time
@@ -81,9 +81,9 @@ type request struct {
 	err       error
 }
 
-// requests are all requests.
+// requests records the outcomes of all requests.
 type requests struct {
-	mu   sync.Mutex // guards the rest
+	mu   sync.Mutex // guards list
 	list []request
 }
 
