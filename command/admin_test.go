@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"shoal/node/monitor"
 )
@@ -48,7 +47,21 @@ func (s *server) adminError(args ...string) string {
 	return stderr
 }
 
-func (s *server) memberList() (list memberList) {
+// socket returns the default path of the server's admin socket.
+func (s *server) socket() string {
+	return filepath.Join(os.Getenv("XDG_RUNTIME_DIR"), "shoal", s.port()+".sock")
+}
+
+// membersJSON is the part of `shoal members --json` that the tests read.
+type membersJSON struct {
+	Gossips bool
+	Members []struct {
+		monitor.Member
+		Connections *uint64
+	}
+}
+
+func (s *server) memberList() (list membersJSON) {
 	s.t.Helper()
 	if err := json.Unmarshal([]byte(s.admin("members", "--json", "--all")), &list); err != nil {
 		s.t.Fatal(err)
@@ -269,7 +282,7 @@ func TestJoinAndLeaveCommands(t *testing.T) {
 	b.admin("join", a.urls.Cluster[0])
 	eventually(t, "there is a route", func() bool { return len(a.routes()) == 1 })
 	c := connect(t, b, "x")
-	socket := socketPath(adminDir(), portOfServer(t, b))
+	socket := b.socket()
 	if got := a.adminError("leave", "nobody"); !strings.Contains(got, "nobody") {
 		t.Errorf("leave: %q", got)
 	}
@@ -289,14 +302,6 @@ func TestJoinAndLeaveCommands(t *testing.T) {
 	if status := a.wait(); status != 0 {
 		t.Errorf("status %d", status)
 	}
-}
-
-func portOfServer(t *testing.T, s *server) (port int) {
-	t.Helper()
-	if _, err := fmt.Sscan(s.port(), &port); err != nil {
-		t.Fatal(err)
-	}
-	return port
 }
 
 func TestKeysCommands(t *testing.T) {
@@ -390,163 +395,6 @@ func TestDriftCommand(t *testing.T) {
 		z := a.clusterz()
 		return len(z.Drift) == 1 && z.Drift[0].What == "limits"
 	})
-}
-
-func TestAdminSocket(t *testing.T) {
-	dir := t.TempDir()
-	path := filepath.Join(dir, "admin")
-	s := startServer(t, "--admin_socket", path)
-	info, err := os.Lstat(path)
-	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v, %v", info, err)
-	}
-	if status, stdout, stderr := runCommand("", "members", "--node", path); status != 0 || !strings.Contains(stdout, "active") {
-		t.Errorf("%s%s", stdout, stderr)
-	}
-	t.Setenv("SHOAL_NODE", path)
-	if status, stdout, stderr := runCommand("", "members"); status != 0 || !strings.Contains(stdout, "active") {
-		t.Errorf("with SHOAL_NODE: %s%s", stdout, stderr)
-	}
-	second := startProcess(t, "-a", "127.0.0.1", "-p", "-1", "--admin_socket", path)
-	if status := second.wait(); status != 1 {
-		t.Errorf("status %d", status)
-	}
-	if want := "shoal: --admin_socket: " + path + " belongs to a server that runs, take another path\n"; second.err.String() != want {
-		t.Errorf("got %q", second.err.String())
-	}
-	s.signal(syscall.SIGKILL)
-	s.wait()
-	if status, _, stderr := runCommand("", "members", "--node", path); status != 1 || !strings.Contains(stderr, "no server listens") {
-		t.Errorf("a socket that was left behind: %s", stderr)
-	}
-	s = startServer(t, "--admin_socket", path)
-	if status, _, stderr := runCommand("", "members", "--node", path); status != 0 {
-		t.Error(stderr)
-	}
-	s.signal(syscall.SIGTERM)
-	s.wait()
-	if left, _ := os.ReadDir(dir); len(left) > 0 {
-		t.Errorf("there are still %v", left)
-	}
-	off := startServer(t, "--admin_socket", "off")
-	if got := off.adminError("members"); !strings.Contains(got, "there is no socket") {
-		t.Errorf("got %q", got)
-	}
-}
-
-// TestServerSelection checks how commands choose a server without --node.
-func TestServerSelection(t *testing.T) {
-	dir := t.TempDir()
-	t.Setenv("XDG_RUNTIME_DIR", dir)
-	members := func() (int, string, string) { return runCommand("", "members") }
-	if status, _, stderr := members(); status != 1 || !strings.Contains(stderr, "no server of this user runs here") {
-		t.Errorf("none: %s", stderr)
-	}
-	one := startServer(t)
-	if info, err := os.Stat(filepath.Join(dir, "shoal")); err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("mode %v, %v", info, err)
-	}
-	if status, _, stderr := members(); status != 0 {
-		t.Errorf("one: %s", stderr)
-	}
-	two := startServer(t)
-	if status, _, stderr := members(); status != 1 || !strings.Contains(stderr, one.port()) || !strings.Contains(stderr, two.port()) {
-		t.Errorf("two: %s", stderr)
-	}
-	one.signal(syscall.SIGKILL)
-	one.wait()
-	if status, _, stderr := members(); status != 0 {
-		t.Errorf("one was killed: %s", stderr)
-	}
-	if err := os.Chmod(filepath.Join(dir, "shoal"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	open := startServer(t)
-	eventually(t, "a directory of others is refused", func() bool {
-		return strings.Contains(open.err.String(), "is not a directory of this user alone")
-	})
-}
-
-func TestAge(t *testing.T) {
-	for d, want := range map[time.Duration]string{
-		-time.Second: "-", 1500 * time.Millisecond: "1s", 61 * time.Second: "1m01s", time.Hour: "1h00m", 49*time.Hour + time.Minute: "2d01h",
-	} {
-		if got := age(d); got != want {
-			t.Errorf("%v is %q, want %q", d, got, want)
-		}
-	}
-}
-
-// TestSinceIsTheStartOfAMember checks that SINCE shows a live member's uptime, not the time since its
-// discovery.
-func TestSinceIsTheStartOfAMember(t *testing.T) {
-	now := time.Now()
-	for _, tt := range []struct {
-		liveness string
-		boot     time.Time
-		want     string
-	}{
-		{"alive", now.Add(-3 * time.Hour), "3h00m"},
-		{"alive", time.Time{}, "5s"}, // a nats-server
-		{"failed", now.Add(-3 * time.Hour), "5s"},
-	} {
-		var out strings.Builder
-		list := memberList{Members: []memberRow{{Member: monitor.Member{Name: "a", Liveness: tt.liveness, Boot: tt.boot, Since: now.Add(-5 * time.Second)}}}}
-		if err := showMembers(&out, &list, false, false, now); err != nil {
-			t.Fatal(err)
-		}
-		if row := strings.Fields(strings.Split(out.String(), "\n")[1]); row[len(row)-1] != tt.want {
-			t.Errorf("%s, started %v: got %q, want %s", tt.liveness, tt.boot, row, tt.want)
-		}
-	}
-}
-
-// TestServersWithSameName checks that addresses distinguish three containers with the same host name.
-func TestServersWithSameName(t *testing.T) {
-	var list memberList
-	for _, id := range []string{"1", "2", "3"} {
-		list.Members = append(list.Members, memberRow{Member: monitor.Member{ID: id, Name: "nats:4222", Route: "10.0.0." + id + ":6222"}, Missing: id != "1"})
-	}
-	if err := list.healthError(); err == nil || err.Error() != "2 servers are missing: nats:4222 (10.0.0.2:6222), nats:4222 (10.0.0.3:6222)" {
-		t.Errorf("got %v", err)
-	}
-}
-
-// TestSplitIsAnError checks the error for two live servers that cannot reach each other.
-func TestSplitIsAnError(t *testing.T) {
-	list := memberList{Members: []memberRow{{Member: monitor.Member{Name: "a"}}, {Member: monitor.Member{Name: "b"}}}}
-	if err := list.healthError(); err != nil {
-		t.Errorf("all is well: %v", err)
-	}
-	list.Degraded = []monitor.Pair{{From: "a", To: "b"}, {From: "b", To: "a"}}
-	if err := list.healthError(); err == nil || err.Error() != "the cluster is split: a does not reach b" {
-		t.Errorf("got %v", err)
-	}
-}
-
-// TestNamesWithADomain checks that the long shared domain of cloud machines is omitted.
-func TestNamesWithADomain(t *testing.T) {
-	const domain = ".eu-central-1.compute.internal:4222"
-	list := memberList{ServerName: "ip-10-0-0-1" + domain, Degraded: []monitor.Pair{{From: "ip-10-0-0-1" + domain, To: "ip-10-0-0-2" + domain}},
-		Drift: []driftRow{{Values: map[string][]string{"1": {"ip-10-0-0-1" + domain}}}}}
-	for _, name := range []string{"ip-10-0-0-1", "ip-10-0-0-2"} {
-		list.Members = append(list.Members, memberRow{Member: monitor.Member{Name: name + domain, Route: "10.0.0.1:6222"}})
-	}
-	list.trimDomain()
-	var out strings.Builder
-	if err := showMembers(&out, &list, false, false, time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	if text := fmt.Sprint(out.String(), list.healthError(), list.Drift); strings.Contains(text, "internal") || !strings.Contains(text, "ip-10-0-0-2 ") {
-		t.Errorf("got\n%s", text)
-	}
-	for _, tt := range []struct{ names, want string }{
-		{"a.b.c a.d.c", ".c"}, {"a.b.c x.b.c", ".b.c"}, {"a.b a.b", ".b"}, {"a.b .b", ""}, {"a.b a", ""}, {"10.0.0.1:1 10.1.0.1:1", ""}, {"a.b", ""},
-	} {
-		if got := commonDomain(strings.Fields(tt.names)); got != tt.want {
-			t.Errorf("%s: %q, want %q", tt.names, got, tt.want)
-		}
-	}
 }
 
 // TestFindServerByShortName checks that commands accept a server name without its domain.

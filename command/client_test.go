@@ -30,7 +30,7 @@ var (
 	tookPattern  = regexp.MustCompile(`after [0-9.]+(µs|ms|s)`)
 	inboxPattern = regexp.MustCompile(`_INBOX\.\S+`)
 
-	marginPattern = regexp.MustCompile(fmt.Sprintf("(?m)^ {%d}", margin))
+	marginPattern = regexp.MustCompile(`(?m)^ {22}`)
 )
 
 func normalize(text string) string {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"shoal/command/cmdline"
+	"shoal/command/secrets"
 	"shoal/node"
 	"shoal/node/auth"
 	"shoal/node/config"
@@ -31,7 +33,7 @@ func clusterFlags(s *settings) []cli.Flag {
 			Value: s.ClusterPassFile, Destination: &s.ClusterPassFile},
 		&cli.StringFlag{Category: categoryCluster, Name: "invite",
 			Usage: "join the cluster whose shoal invite has printed this `TOKEN`; or the name of a file that has it, or - for " +
-				"standard input [$" + inviteVariable + "]",
+				"standard input [$" + secrets.InviteVariable + "]",
 			Destination: &s.invite},
 		&cli.GenericFlag{Category: categoryCluster, Name: "routes",
 			Usage: "join the servers with these cluster `URLS`, separated by commas; one that runs is enough",
@@ -44,21 +46,21 @@ func clusterFlags(s *settings) []cli.Flag {
 			Usage: "do not tell clients of other servers", Value: c.NoAdvertise, Destination: &c.NoAdvertise},
 		&cli.GenericFlag{Category: categoryCluster, Name: "connect_retries",
 			Usage: "attempts to find a lost server again that --routes does not name, `N`", DefaultText: "no limit",
-			Value: numberValue{number: &c.ConnectRetries, min: 0, max: math.MaxInt32}},
+			Value: cmdline.Int(&c.ConnectRetries, 0, math.MaxInt32)},
 		&cli.GenericFlag{Category: categoryCluster, Name: "pool_size",
 			Usage: "connections to each server that has several as well, `N`", DefaultText: "one",
-			Value: numberValue{number: &c.PoolSize, min: 0, max: math.MaxInt32}},
+			Value: cmdline.Int(&c.PoolSize, 0, math.MaxInt32)},
 		&cli.StringFlag{Category: categoryCluster, Name: "compression",
 			Usage: "how messages to other servers are compressed: off, accept, s2_auto, s2_uncompressed, s2_fast, " +
 				"s2_better or s2_best, `MODE`", Value: c.Compression, Destination: &c.Compression},
 		&cli.GenericFlag{Category: categoryCluster, Name: "ready_timeout",
 			Usage: "`TIME` to learn what the others subscribe to before the first client is served",
-			Value: durationValue{&c.ReadyTimeout}},
+			Value: cmdline.Duration(&c.ReadyTimeout)},
 		&cli.GenericFlag{Category: categoryCluster, Name: "lame_duck_duration",
-			Usage: "`TIME` that a lame duck takes at most", Value: durationValue{&o.LameDuckDuration}},
+			Usage: "`TIME` that a lame duck takes at most", Value: cmdline.Duration(&o.LameDuckDuration)},
 		&cli.GenericFlag{Category: categoryCluster, Name: "lame_duck_grace_period",
 			Usage: "`TIME` of it in which clients may leave by themselves", DefaultText: node.DefaultLameDuckGrace.String(),
-			Value: durationValue{&o.LameDuckGrace}},
+			Value: cmdline.Duration(&o.LameDuckGrace)},
 	}
 }
 
@@ -123,26 +125,7 @@ type routesValue struct {
 }
 
 func (v routesValue) Set(text string) error {
-	return appendList(text, v.routes, v.given, config.RouteURL)
-}
-
-// appendList parses the comma-separated items of text and appends them to list. If *given is false, it first
-// clears list and sets *given, so that a flag replaces the values from a file.
-func appendList[T any](text string, list *[]T, given *bool, parse func(string) (T, error)) error {
-	if !*given {
-		*list, *given = nil, true
-	}
-	for one := range strings.SplitSeq(text, ",") {
-		if one = strings.TrimSpace(one); one == "" {
-			continue // generated lists often end with a comma
-		}
-		parsed, err := parse(one)
-		if err != nil {
-			return err
-		}
-		*list = append(*list, parsed)
-	}
-	return nil
+	return cmdline.AppendList(text, v.routes, v.given, config.RouteURL)
 }
 
 func (v routesValue) String() string {

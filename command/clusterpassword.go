@@ -13,17 +13,15 @@ import (
 	"slices"
 	"strings"
 
+	"shoal/command/console"
+	"shoal/command/secrets"
 	"shoal/node"
 	"shoal/node/auth"
 	"shoal/node/config"
 )
 
-const (
-	// inviteVariable is the environment variable that can replace --invite.
-	inviteVariable = "SHOAL_INVITE"
-	// clusterUser is the default user name for a cluster with a password file.
-	clusterUser = "cluster"
-)
+// clusterUser is the default user name for a cluster with a password file.
+const clusterUser = "cluster"
 
 // prepareCluster completes the cluster options from the invitation, the password file and the gossip keys. If
 // clustering is requested without a cluster port, it uses the default port on the client host.
@@ -77,7 +75,7 @@ func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err erro
 			c.Password = fresh
 			return nil
 		}
-		made, err := createSecretFile(file, fresh)
+		made, err := secrets.CreateFile(file, fresh)
 		if err != nil {
 			return err
 		}
@@ -85,7 +83,7 @@ func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err erro
 			log.Info("Wrote the password of the cluster to a new file, shoal invite tells other servers", "file", file)
 		}
 	}
-	if c.Password, err = readSecretFile(file, "the password of the cluster", log); err != nil {
+	if c.Password, err = secrets.ReadFile(file, "the password of the cluster", log); err != nil {
 		return err
 	}
 	if err := auth.CheckSecret(c.Password); err != nil {
@@ -99,63 +97,50 @@ func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err erro
 func mayBePassword(file string) bool { return !filepath.IsAbs(file) && !strings.Contains(file, ".") }
 
 // invitation returns the server's invitation, or nil, and the name of the flag or variable that supplied it.
-func (s *settings) invitation() (i *invitation, source string, err error) {
+func (s *settings) invitation() (i *secrets.Invitation, source string, err error) {
 	value, source := s.invite, "invite"
 	if value == "" {
 		var set bool
-		if value, set = os.LookupEnv(inviteVariable); !set {
+		if value, set = os.LookupEnv(secrets.InviteVariable); !set {
 			return nil, "", nil
 		}
-		source = inviteVariable
+		source = secrets.InviteVariable
 	}
 	if value == "" {
 		// An unset variable in a script must not start a separate cluster.
 		return nil, source, errors.New("is empty, unset it to start a cluster of its own")
 	}
-	token := findToken(value)
+	token := secrets.FindToken(value)
 	if !config.IsInvitation(token) {
 		file, err := os.Open(value)
 		if err != nil {
 			// Do not print the value: it may be a token that lost its prefix.
 			return nil, source, fmt.Errorf("is neither an invitation, which begins with %s, nor the name of a file that can be read: %w",
-				tokenPrefix, cause(err))
+				secrets.TokenPrefix, console.Cause(err))
 		}
 		defer file.Close()
-		if token, err = readToken(file); err != nil {
+		if token, err = secrets.ReadToken(file); err != nil {
 			return nil, source, err
 		}
 	}
-	i, err = parseInvitation(token)
+	i, err = secrets.ParseInvitation(token)
 	return i, source, err
 }
 
 // pipedInvitation reads the token from standard input if the invitation is "-". The caller keeps it for
 // reloads, because standard input can be read only once.
 func (s *settings) pipedInvitation(stdin io.Reader) (token string, err error) {
-	if cmp.Or(s.invite, os.Getenv(inviteVariable)) != "-" {
+	if cmp.Or(s.invite, os.Getenv(secrets.InviteVariable)) != "-" {
 		return "", nil
 	}
-	if token, err = readToken(stdin); err != nil {
+	if token, err = secrets.ReadToken(stdin); err != nil {
 		return "", fmt.Errorf("--invite: %w", err)
 	}
 	return token, nil
 }
 
-// readToken reads an invitation token from r, which may contain the whole output of `shoal invite`.
-func readToken(r io.Reader) (string, error) {
-	text, err := io.ReadAll(io.LimitReader(r, 2*maxTokenSize))
-	if err != nil {
-		return "", fmt.Errorf("cannot read the invitation: %w", cause(err))
-	}
-	token := findToken(string(text))
-	if token == "" {
-		return "", errors.New("there is nothing in it, shoal invite makes an invitation")
-	}
-	return token, nil
-}
-
 // applyInvitation copies an invitation into the cluster options. It returns an error if they conflict.
-func (s *settings) applyInvitation(i *invitation) error {
+func (s *settings) applyInvitation(i *secrets.Invitation) error {
 	c := &s.Node.Cluster
 	switch {
 	case c.Password != "" && c.Password != i.Password && s.ClusterPassFile != "":

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"shoal/command/secrets"
 	"shoal/node"
 )
 
@@ -39,10 +40,10 @@ func TestPrepareCluster(t *testing.T) {
 	if err := os.WriteFile(password, []byte("s3cret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	i := invitation{Addrs: []string{"h:1"}, User: "u", Password: "s3cret", Cluster: "east"}
-	token := i.token()
+	i := secrets.Invitation{Addrs: []string{"h:1"}, User: "u", Password: "s3cret", Cluster: "east"}
+	token := i.Token()
 	i.Cluster = ""
-	unnamed := i.token()
+	unnamed := i.Token()
 	for _, tt := range []struct {
 		file string
 		args []string

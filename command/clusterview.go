@@ -3,6 +3,7 @@ package command
 import (
 	"time"
 
+	"shoal/command/console"
 	"shoal/membership"
 	"shoal/node/monitor"
 )
@@ -57,19 +58,8 @@ func memberView(m *membership.Member) monitor.Member {
 		State: m.State.String(), Liveness: m.Liveness.String(), Since: m.Since.UTC(), Boot: m.Boot.UTC(),
 		Incarnation: m.Incarnation, Cluster: m.Cluster, Version: m.Version,
 		Gossip: m.Gossip, Route: m.Route, Client: m.Client, Monitor: m.Monitor,
-		RTT: formatRTT(m.RTT), Tags: m.Tags,
+		RTT: console.FormatRTT(m.RTT), Tags: m.Tags,
 	}
-}
-
-// formatRTT formats a round-trip time without false precision. It returns "" for an unknown time.
-func formatRTT(d time.Duration) string {
-	switch {
-	case d <= 0:
-		return ""
-	case d < time.Millisecond:
-		return d.Round(time.Microsecond).String()
-	}
-	return d.Round(10 * time.Microsecond).String()
 }
 
 // roundTrips returns the estimated round-trip times from one member to the other live members, in

@@ -1,19 +1,18 @@
-// Package command is the command line of shoal: it runs a message broker that speaks the NATS
-// protocol, and talks to a running one.
-//
-// Without a command it is the server; see `shoal --help`.
 package command
 
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"shoal/command/admin"
+	"shoal/command/client"
+	"shoal/command/console"
+	"shoal/command/secrets"
 	"shoal/node"
 	"shoal/node/config"
 )
@@ -21,20 +20,13 @@ import (
 // Main runs the command line of this process and returns its exit status.
 func Main() int {
 	// Copy the arguments before anything refers to them, because secrets in the originals are overwritten.
-	args := hideSecrets(os.Args)
-	return run(args, streams{os.Stdin, os.Stdout, os.Stderr})
-}
-
-// streams holds the standard input, output and error of a command. Tests substitute buffers.
-type streams struct {
-	in  io.Reader
-	out io.Writer
-	err io.Writer
+	args := secrets.HideInArgs(os.Args)
+	return run(args, console.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 }
 
 // run executes the command line and returns the exit status. It prints each error on one line, which suits
 // both terminals and service logs. A configuration file can yield several errors.
-func run(args []string, std streams) int {
+func run(args []string, std console.Streams) int {
 	if len(args) == 3 && slices.Contains([]string{"-h", "-help", "--help"}, args[1]) && !strings.HasPrefix(args[2], "-") {
 		args = []string{args[0], "help", args[2]} // package cli accepts a command name after --help, but not "all"
 	}
@@ -45,42 +37,28 @@ func run(args []string, std streams) int {
 		}
 		var several config.Errors
 		if !errors.As(err, &several) {
-			fmt.Fprintf(std.err, "shoal: %s\n", oneLine(err.Error()))
+			fmt.Fprintf(std.Err, "shoal: %s\n", console.OneLine(err.Error()))
 		}
 		for _, one := range several {
-			fmt.Fprintf(std.err, "shoal: %s\n", oneLine(one.Error()))
+			fmt.Fprintf(std.Err, "shoal: %s\n", console.OneLine(one.Error()))
 		}
 		return 1
 	}
 	return 0
 }
 
-func newApp(args []string, std streams) *cli.App {
+func newApp(args []string, std console.Streams) *cli.App {
 	settings := newSettings()
 	app := &cli.App{
 		Name:    "shoal",
 		Usage:   "a message broker that speaks the NATS protocol",
 		Version: node.Version,
 		Flags:   settings.flags(),
-		Commands: []*cli.Command{
-			pubCommand(std),
-			subCommand(std),
-			requestCommand(std),
-			replyCommand(std),
-			benchCommand(std),
-			inviteCommand(std),
-			membersCommand(std),
-			drainCommand(std),
-			undrainCommand(std),
-			joinCommand(std),
-			leaveCommand(std),
-			rttCommand(std),
-			keysCommand(std),
-			reloadCommand(std),
-			passwdCommand(std),
-			helpCommand(std),
-			versionCommand(),
-		},
+		Commands: slices.Concat(
+			client.Commands(std),
+			admin.Commands(std),
+			[]*cli.Command{passwdCommand(std), helpCommand(std), versionCommand()},
+		),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return unknownCommand(c.App, c.Args().First())
@@ -114,9 +92,9 @@ func newApp(args []string, std streams) *cli.App {
 		// A header may contain a comma.
 		DisableSliceFlagSeparator: true,
 		HideHelpCommand:           true,
-		Reader:                    std.in,
-		Writer:                    std.out,
-		ErrWriter:                 std.err,
+		Reader:                    std.In,
+		Writer:                    std.Out,
+		ErrWriter:                 std.Err,
 	}
 	app.CustomAppHelpTemplate = serverHelp(app, slices.Contains(args, allHelp))
 	app.Flags = append(app.Flags, cli.HelpFlag) // package cli omits the flag when a help command exists
@@ -139,9 +117,4 @@ func refuseServerFlags(c *cli.Context) error {
 		return fmt.Errorf("%s: is a flag of the server; the flags of %q come after it", dashed(server.LocalFlagNames()[0]), c.Command.HelpName)
 	}
 	return nil
-}
-
-// oneLine joins the lines of text.
-func oneLine(text string) string {
-	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

@@ -12,6 +12,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"shoal/command/console"
+	"shoal/command/secrets"
 )
 
 // testTimeout limits the wait for events that should be immediate. It is long because the machine may be
@@ -24,7 +27,7 @@ var binary string
 func TestMain(m *testing.M) {
 	os.Exit(func() int {
 		// The user's environment must not affect the tests.
-		for _, name := range []string{"SHOAL_URL", "NATS_URL", "SHOAL_USER", "SHOAL_PASS", "SHOAL_AUTH", gossipKeyVariable, "SHOAL_NODE",
+		for _, name := range []string{"SHOAL_URL", "NATS_URL", "SHOAL_USER", "SHOAL_PASS", "SHOAL_AUTH", secrets.GossipKeyVariable, "SHOAL_NODE",
 			"NOTIFY_SOCKET"} {
 			os.Unsetenv(name)
 		}
@@ -69,7 +72,7 @@ func (b *buffer) String() string {
 // runCommand runs a command line in this process.
 func runCommand(stdin string, args ...string) (status int, stdout, stderr string) {
 	var out, errs buffer
-	status = run(append([]string{"shoal"}, args...), streams{strings.NewReader(stdin), &out, &errs})
+	status = run(append([]string{"shoal"}, args...), console.Streams{In: strings.NewReader(stdin), Out: &out, Err: &errs})
 	return status, out.String(), errs.String()
 }
 

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"shoal/command/admin"
+	"shoal/command/systemd"
+	"shoal/node"
 )
 
 // daemon is a running server. Its main loop handles signals, reloads and leave requests.
@@ -22,7 +25,7 @@ type daemon struct {
 	endpoints     *endpoints
 	savedKeys     atomic.Pointer[[][]byte] // gossip keys changed at run time, or nil
 	log           *serverLog
-	notifier      *notifier
+	notifier      *systemd.Notifier
 	leaving       sync.WaitGroup // the lame duck goroutine
 	logFails      bool           // result of the last checkLog
 }
@@ -68,7 +71,7 @@ func (d *daemon) loop() {
 			}
 			d.leave()
 		case done := <-d.reloads:
-			d.notifier.reload(func() { done <- d.reload() })
+			d.notifier.Reload(func() { done <- d.reload() })
 		case sig := <-d.signals:
 			if !d.handleSignal(sig) {
 				return
@@ -78,9 +81,18 @@ func (d *daemon) loop() {
 }
 
 // announce publishes the admin socket and writes the pid and ports files.
-func (d *daemon) announce(handler http.Handler) error {
+func (d *daemon) announce() error {
 	if d.endpoints.admin != nil {
-		if err := d.endpoints.admin.publish(portOf(d.node.Addr()), handler, d.log.Logger); err != nil {
+		server := &admin.Server{
+			Node:           d.node,
+			Log:            d.log.Logger,
+			ClusterOptions: func() *node.ClusterOptions { return &d.settings().Node.Cluster },
+			Clusterz:       d.Clusterz,
+			Leave:          d.requestLeave,
+			Reload:         d.requestReload,
+			GossipKeys:     d.gossipKeys,
+		}
+		if err := d.endpoints.admin.Publish(portOf(d.node.Addr()), server); err != nil {
 			return err
 		}
 	}
@@ -113,7 +125,7 @@ func (d *daemon) handleSignal(sig os.Signal) (keepRunning bool) {
 			d.log.Warn("Ignored the signal: the server is starting, and has just read its settings")
 			break
 		}
-		d.notifier.reload(func() { d.reload() })
+		d.notifier.Reload(func() { d.reload() })
 	case syscall.SIGUSR2:
 		if leaving {
 			d.log.Info("Ignored the signal: the lame duck is under way already")
@@ -135,7 +147,7 @@ func (d *daemon) handleSignal(sig os.Signal) (keepRunning bool) {
 // leave starts lame duck mode, which eventually stops the node.
 func (d *daemon) leave() {
 	within := d.settings().Node.LameDuckDuration + shutdownTimeout
-	d.notifier.stopping("Sending clients to other servers", within)
+	d.notifier.Stopping("Sending clients to other servers", within)
 	d.leaving.Go(func() { // ends with the node
 		ctx, cancel := context.WithTimeout(context.Background(), within)
 		defer cancel()

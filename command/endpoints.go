@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 
+	"shoal/command/admin"
 	"shoal/node"
 	"shoal/node/config"
 	"shoal/node/monitor"
@@ -20,7 +21,7 @@ type endpoints struct {
 	profiling  *httpServer
 	pid        *pidFile
 	ports      *portsFile
-	admin      *adminSocket
+	admin      *admin.Socket
 }
 
 // openEndpoints opens all endpoints up front, so that a failure prevents the start. They stay invisible until
@@ -30,7 +31,7 @@ func openEndpoints(s *settings, n *node.Node) (*endpoints, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.admin, err = openAdminSocket(s.AdminSocket, s.Node.Port); err != nil {
+	if x.admin, err = admin.Listen(s.AdminSocket, s.Node.Port); err != nil {
 		x.closeExcept(&endpoints{})
 		return nil, err
 	}
@@ -194,7 +195,7 @@ func (x *endpoints) logDashboard(before *endpoints, m *config.Monitor, logger *s
 // close closes the listeners and removes the files.
 func (x *endpoints) close() {
 	if x.admin != nil {
-		x.admin.close()
+		x.admin.Close()
 	}
 	x.closeExcept(&endpoints{})
 }

@@ -8,13 +8,16 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"shoal/command/cmdline"
+	"shoal/command/console"
 	"shoal/node/config"
 )
 
-const (
-	helpWidth  = 80
-	helpColumn = 31 // where descriptions begin
-)
+// The help pages are laid out here, because the templates of package cli know neither the terminal width nor the order of
+// the flags. The resulting plain text is passed to cli as a template.
+
+// helpColumn is the column where descriptions begin.
+const helpColumn = 31
 
 // allHelp is the argument of help or --help that lists all server flags.
 const allHelp = "all"
@@ -23,14 +26,14 @@ const allHelp = "all"
 var commonFlags = []string{"config", "addr", "port", "user", "pass", "tlscert", "tlskey", "join", "cluster_pass_file", "log", "debug", "http_port"}
 
 // helpCommand is `shoal help`.
-func helpCommand(std streams) *cli.Command {
+func helpCommand(std console.Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "help",
 		Usage:     "tell about a command, or about all flags of the server",
 		ArgsUsage: "[COMMAND|" + allHelp + "]",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return exactArgs(c, 1)
+				return cmdline.ExactArgs(c, 1)
 			}
 			text := c.App.CustomAppHelpTemplate
 			if name := c.Args().First(); name != "" && name != allHelp {
@@ -43,7 +46,7 @@ func helpCommand(std streams) *cli.Command {
 				}
 				text = command.CustomHelpTemplate
 			}
-			_, err := io.WriteString(std.out, text)
+			_, err := io.WriteString(std.Out, text)
 			return err
 		},
 	}
@@ -55,7 +58,7 @@ func versionCommand() *cli.Command {
 		Name:  "version",
 		Usage: "show the version, as --version does",
 		Action: func(c *cli.Context) error {
-			if err := exactArgs(c, 0); err != nil {
+			if err := cmdline.ExactArgs(c, 0); err != nil {
 				return err
 			}
 			cli.ShowVersion(c)
@@ -93,7 +96,7 @@ func serverHelp(app *cli.App, all bool) string {
 		}
 	}
 	b.WriteString("\n")
-	paragraph(&b, "", 0, "Parentheses hold defaults. Flags work with one dash or two. A SIZE is in bytes or "+
+	console.Paragraph(&b, "", 0, "Parentheses hold defaults. Flags work with one dash or two. A SIZE is in bytes or "+
 		"has a unit, as in 64MB; a TIME is like 500ms, 10s or 2m.")
 	return b.String()
 }
@@ -111,7 +114,7 @@ func commandHelp(c *cli.Command) string {
 	fmt.Fprintf(&b, "shoal %s: %s\n\nUsage:\n  %s\n", c.Name, c.Usage, usage)
 	if c.Description != "" {
 		b.WriteString("\n")
-		paragraph(&b, "", 0, c.Description)
+		console.Paragraph(&b, "", 0, c.Description)
 	}
 	helpFlags(&b, c.Flags)
 	return b.String()
@@ -190,21 +193,5 @@ func entry(b *strings.Builder, name, text string) {
 		b.WriteString(name + "\n")
 		name = ""
 	}
-	paragraph(b, name, helpColumn, text)
-}
-
-// paragraph writes text indented to column and wrapped to the terminal width. lead fills the indentation of
-// the first line.
-func paragraph(b *strings.Builder, lead string, column int, text string) {
-	line := lead + strings.Repeat(" ", column-len(lead))
-	separator := ""
-	for word := range strings.FieldsSeq(text) {
-		if separator != "" && len(line)+len(separator)+len(word) > helpWidth {
-			b.WriteString(line + "\n")
-			line, separator = strings.Repeat(" ", column), ""
-		}
-		line += separator + word
-		separator = " "
-	}
-	b.WriteString(line + "\n")
+	console.Paragraph(b, name, helpColumn, text)
 }

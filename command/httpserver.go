@@ -140,21 +140,16 @@ func (h *httpServer) close() {
 		h.listener.Close()
 		return
 	}
-	shutDown(h.server)
+	ctx, cancel := context.WithTimeout(context.Background(), httpShutdownTimeout)
+	defer cancel()
+	if h.server.Shutdown(ctx) != nil {
+		h.server.Close()
+	}
 	<-h.done
 }
 
 // httpShutdownTimeout limits the wait for responses in progress when a listener closes.
 const httpShutdownTimeout = 500 * time.Millisecond
-
-// shutDown stops s after a short wait for responses in progress.
-func shutDown(s *http.Server) {
-	ctx, cancel := context.WithTimeout(context.Background(), httpShutdownTimeout)
-	defer cancel()
-	if s.Shutdown(ctx) != nil {
-		s.Close()
-	}
-}
 
 // profileHandler serves the Go runtime's profiles for `go tool pprof`.
 func profileHandler() http.Handler {
@@ -165,4 +160,18 @@ func profileHandler() http.Handler {
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	return mux
+}
+
+// withTLS wraps listener in TLS. It calls current for each handshake and never requests a client certificate.
+func withTLS(listener net.Listener, current func() *tls.Config) net.Listener {
+	return tls.NewListener(listener, &tls.Config{MinVersion: tls.VersionTLS12,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			config := current()
+			if config == nil {
+				return nil, errors.New("there is no certificate any more")
+			}
+			config = config.Clone()
+			config.ClientAuth = tls.NoClientCert
+			return config, nil
+		}})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"shoal/command/secrets"
 	"shoal/node/config"
 )
 
@@ -52,10 +53,10 @@ func TestInvite(t *testing.T) {
 	}
 
 	servers := []*server{first, startMember(t, "argument", nil, "--invite", token), startMember(t, "file", nil, "--invite", file)}
-	t.Setenv(inviteVariable, token)
+	t.Setenv(secrets.InviteVariable, token)
 	copied := filepath.Join(t.TempDir(), "pass")
 	servers = append(servers, startMember(t, "variable", nil, "--cluster_pass_file", copied))
-	os.Unsetenv(inviteVariable)
+	os.Unsetenv(secrets.InviteVariable)
 	for _, s := range servers {
 		eventually(t, "it has routes to all others", func() bool { return len(s.routes()) == len(servers)-1 })
 		if got := s.clusterz().Cluster; got != "east" {
@@ -96,7 +97,7 @@ func TestInvite(t *testing.T) {
 			t.Errorf("reload: %s", got)
 		}
 		// Every member can create invitations.
-		if text, _ := s.invite(); !config.IsInvitation(findToken(text)) {
+		if text, _ := s.invite(); !config.IsInvitation(secrets.FindToken(text)) {
 			t.Errorf("it answers %q", text)
 		}
 	}
@@ -125,14 +126,14 @@ func TestInviteWithKeys(t *testing.T) {
 	}
 	first, _ := startFirst(t, "--gossip_key", keys)
 	text, _ := first.invite()
-	i, err := parseInvitation(findToken(text))
+	i, err := secrets.ParseInvitation(secrets.FindToken(text))
 	if err != nil || len(i.Keys) != 1 {
 		t.Fatalf("%v, %v", i, err)
 	}
 	s := newSettings()
 	s.invite = "-"
 	piped, err := s.pipedInvitation(strings.NewReader(text))
-	if err != nil || piped != findToken(text) {
+	if err != nil || piped != secrets.FindToken(text) {
 		t.Fatalf("standard input has %q, %v", piped, err)
 	}
 	second := startMember(t, "second", nil, "--invite", piped)
@@ -166,7 +167,7 @@ func TestInviteWithoutGossip(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	first, _ := startFirst(t, "--no_gossip")
 	text, _ := first.invite()
-	second := startMember(t, "second", nil, "--invite", findToken(text))
+	second := startMember(t, "second", nil, "--invite", secrets.FindToken(text))
 	eventually(t, "there is a route", func() bool { return len(first.routes()) == 1 && len(second.routes()) == 1 })
 }
 
@@ -175,19 +176,8 @@ func TestInviteAdvertised(t *testing.T) {
 	first, _ := startFirst(t, "--cluster_advertise", "shoal.example")
 	text, notes := first.invite()
 	_, port, _ := strings.Cut(strings.TrimPrefix(first.urls.Cluster[0], "nats://"), ":")
-	if i, err := parseInvitation(findToken(text)); err != nil || i.Addrs[0] != "shoal.example:"+port || notes != "" {
+	if i, err := secrets.ParseInvitation(secrets.FindToken(text)); err != nil || i.Addrs[0] != "shoal.example:"+port || notes != "" {
 		t.Errorf("%+v, %v, %q", i, err, notes)
-	}
-}
-
-func TestShowInvitation(t *testing.T) {
-	var out, notes buffer
-	a := newAdminClient(streams{out: &out, err: &notes})
-	if err := a.showInvitation(&inviteResponse{Token: "shoal1-x", TLS: true}, false); err != nil {
-		t.Fatal(err)
-	}
-	if out.String() != "SHOAL_INVITE=shoal1-x shoal\n" || !strings.Contains(notes.String(), "ca_file") {
-		t.Errorf("%q, %q", out.String(), notes.String())
 	}
 }
 
@@ -196,12 +186,12 @@ func TestOutdatedInvitation(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	first, _ := startFirst(t)
 	text, _ := first.invite()
-	i, err := parseInvitation(findToken(text))
+	i, err := secrets.ParseInvitation(secrets.FindToken(text))
 	if err != nil {
 		t.Fatal(err)
 	}
 	i.Password = "that of last year"
-	second := startMember(t, "second", nil, "--invite", i.token())
+	second := startMember(t, "second", nil, "--invite", i.Token())
 	for _, s := range []*server{first, second} {
 		eventually(t, "the log tells to invite again", func() bool { return strings.Contains(s.err.String(), "make a new invitation") })
 	}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"shoal/command/secrets"
 	"shoal/node/monitor"
 )
 
@@ -106,15 +107,15 @@ func TestGossipKeys(t *testing.T) {
 		return path
 	}
 	a := startMember(t, "a", nil, "--gossip_key", write("# in use\n"+keys[0]+keys[1]))
-	t.Setenv(gossipKeyVariable, strings.TrimSpace(keys[1])+",")
+	t.Setenv(secrets.GossipKeyVariable, strings.TrimSpace(keys[1])+",")
 	b := startMember(t, "b", nil)
-	t.Setenv(gossipKeyVariable, strings.TrimSpace(keys[0]))
+	t.Setenv(secrets.GossipKeyVariable, strings.TrimSpace(keys[0]))
 	c := startMember(t, "c", []*server{a})
 	eventually(t, "the server with the key has joined", func() bool { return len(c.routes()) == 1 })
 	if z := a.clusterz(); !z.Gossip.Encrypted {
 		t.Error("gossip is not encrypted")
 	}
-	t.Setenv(gossipKeyVariable, "")
+	t.Setenv(secrets.GossipKeyVariable, "")
 	d := startMember(t, "d", []*server{a}, "--ready_timeout", "100ms")
 	eventually(t, "the server without a key hears why", func() bool { return d.clusterz().Gossip.LastJoinError != "" })
 	for _, s := range []*server{b, d} {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"shoal/command/console"
 	"shoal/logtext"
 	"shoal/node"
 )
@@ -97,7 +98,7 @@ func (l *serverLog) open(s *settings) (output, error) {
 	case o.path != "":
 		if o.file == nil {
 			if o.file, err = logtext.OpenFile(o.path); err != nil {
-				return output{}, s.withSource(fmt.Errorf("--log: cannot write %s: %w", o.path, cause(err)))
+				return output{}, s.withSource(fmt.Errorf("--log: cannot write %s: %w", o.path, console.Cause(err)))
 			}
 		}
 		o.handler = handlerTo(o.file)
@@ -115,7 +116,7 @@ func (l *serverLog) open(s *settings) (output, error) {
 				if o.remote != "" {
 					name = "--remote_syslog"
 				}
-				return output{}, s.withSource(fmt.Errorf("%s: cannot be reached: %w", name, cause(err)))
+				return output{}, s.withSource(fmt.Errorf("%s: cannot be reached: %w", name, console.Cause(err)))
 			}
 		}
 		o.handler = logtext.NewSyslogHandler(o.syslog, options)

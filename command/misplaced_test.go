@@ -1,18 +1,23 @@
 package command
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"shoal/command/secrets"
 )
 
 // TestMisplacedInvitation checks that a token in the wrong place is rejected and never printed.
 func TestMisplacedInvitation(t *testing.T) {
 	t.Chdir(t.TempDir())
-	token := testInvitation.token()
+	token := testToken()
 	for _, args := range [][]string{
 		{token},
 		{"SHOAL_INVITE=" + token + " shoal"},
@@ -58,11 +63,11 @@ func TestMisplacedInvitation(t *testing.T) {
 // TestInvitationInArguments checks that the process list does not show the token.
 func TestInvitationInArguments(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
-	token := testInvitation.token()
+	token := testToken()
 	for _, invite := range []string{token, "SHOAL_INVITE=" + token + " shoal"} {
 		s := startServer(t, "--invite", invite, "--cluster", "nats://127.0.0.1:-1")
 		cmdline := readFile(t, filepath.Join("/proc", fmt.Sprint(s.cmd.Process.Pid), "cmdline"))
-		if strings.Contains(cmdline, token[len(tokenPrefix):]) {
+		if strings.Contains(cmdline, token[len(secrets.TokenPrefix):]) {
 			t.Errorf("the list of processes has it: %q", cmdline)
 		}
 	}
@@ -72,11 +77,25 @@ func TestInvitationInArguments(t *testing.T) {
 func TestInvitationInJoinRequest(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	s := startMember(t, "a", nil)
-	a := newAdminClient(streams{})
-	a.server = s.port()
-	token := testInvitation.token()
-	err := a.call(t.Context(), http.MethodPost, "/join", joinRequest{[]string{token}}, nil)
-	if err == nil || !strings.Contains(err.Error(), "that is an invitation") || strings.Contains(s.err.String(), token) {
-		t.Errorf("%v, and the log has %s", err, s.err.String())
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", s.socket()) }
+	client := http.Client{Timeout: testTimeout, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	token := testToken()
+	response, err := client.Post("http://shoal/join", "application/json", strings.NewReader(`{"addrs":["`+token+`"]}`))
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if response.StatusCode == http.StatusOK || !strings.Contains(string(body), "that is an invitation") || strings.Contains(s.err.String(), token) {
+		t.Errorf("%s, %s, and the log has %s", response.Status, body, s.err.String())
+	}
+}
+
+// testToken returns a valid token for a cluster that does not exist.
+func testToken() string {
+	i := secrets.Invitation{Addrs: []string{"127.0.0.1:1"}, User: "cluster", Password: "s3cret", Cluster: "east", NoGossip: true}
+	return i.Token()
 }

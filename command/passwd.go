@@ -12,6 +12,9 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/term"
+
+	"shoal/command/cmdline"
+	"shoal/command/console"
 )
 
 const (
@@ -24,8 +27,8 @@ const (
 )
 
 // passwdCommand is `shoal passwd`.
-func passwdCommand(std streams) *cli.Command {
-	p := passwd{streams: std, cost: defaultCost}
+func passwdCommand(std console.Streams) *cli.Command {
+	p := passwd{Streams: std, cost: defaultCost}
 	return &cli.Command{
 		Name:  "passwd",
 		Usage: "make the bcrypt hash of a password",
@@ -34,7 +37,7 @@ func passwdCommand(std streams) *cli.Command {
 			"new password and prints it before its hash.",
 		Flags: []cli.Flag{
 			&cli.GenericFlag{Name: "cost", Usage: "one more doubles the time of each login, and of each guess, `N`",
-				DefaultText: fmt.Sprint(defaultCost), Value: numberValue{number: &p.cost, min: bcrypt.MinCost, max: maxCost}},
+				DefaultText: fmt.Sprint(defaultCost), Value: cmdline.Int(&p.cost, bcrypt.MinCost, maxCost)},
 			&cli.BoolFlag{Name: "generate", Usage: "make a random password", Destination: &p.generate},
 		},
 		Action: func(c *cli.Context) error {
@@ -49,7 +52,7 @@ func passwdCommand(std streams) *cli.Command {
 
 // passwd implements `shoal passwd`.
 type passwd struct {
-	streams
+	console.Streams
 	cost     int
 	generate bool
 }
@@ -64,9 +67,9 @@ func (p *passwd) run() error {
 		return fmt.Errorf("passwd: %w", err)
 	}
 	if p.generate {
-		fmt.Fprintln(p.out, password)
+		fmt.Fprintln(p.Out, password)
 	}
-	_, err = fmt.Fprintln(p.out, string(hash))
+	_, err = fmt.Fprintln(p.Out, string(hash))
 	return err
 }
 
@@ -87,14 +90,14 @@ func (p *passwd) password() (string, error) {
 }
 
 func (p *passwd) read() (string, error) {
-	if file, ok := p.in.(*os.File); ok && isTerminal(file) {
+	if file, ok := p.In.(*os.File); ok && console.IsTerminal(file) {
 		return p.askTwice(int(file.Fd()))
 	}
 	const maxInput = 4096 // enough to report the length of an overlong password
-	in := bufio.NewReader(io.LimitReader(p.in, maxInput))
+	in := bufio.NewReader(io.LimitReader(p.In, maxInput))
 	line, err := in.ReadString('\n')
 	if err != nil && err != io.EOF {
-		return "", fmt.Errorf("cannot read standard input: %w", cause(err))
+		return "", fmt.Errorf("cannot read standard input: %w", console.Cause(err))
 	}
 	if _, err := in.ReadByte(); err == nil {
 		return "", errors.New("standard input has more than one line, only one password is hashed at a time")
@@ -107,11 +110,11 @@ func (p *passwd) read() (string, error) {
 func (p *passwd) askTwice(terminal int) (string, error) {
 	var answers [2]string
 	for i, question := range []string{"Password: ", "Once more: "} {
-		fmt.Fprint(p.err, question)
+		fmt.Fprint(p.Err, question)
 		answer, err := term.ReadPassword(terminal)
-		fmt.Fprintln(p.err)
+		fmt.Fprintln(p.Err)
 		if err != nil {
-			return "", fmt.Errorf("cannot read from the terminal: %w", cause(err))
+			return "", fmt.Errorf("cannot read from the terminal: %w", console.Cause(err))
 		}
 		answers[i] = string(answer)
 	}

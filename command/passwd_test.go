@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"shoal/command/console"
 )
 
 func passwdOf(t *testing.T, input string, args ...string) (status int, out, errs string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	status = run(append([]string{"shoal", "passwd"}, args...), streams{strings.NewReader(input), &stdout, &stderr})
+	status = run(append([]string{"shoal", "passwd"}, args...), console.Streams{In: strings.NewReader(input), Out: &stdout, Err: &stderr})
 	return status, stdout.String(), stderr.String()
 }
 

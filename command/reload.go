@@ -3,12 +3,10 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"time"
 
-	"github.com/urfave/cli/v2"
-
+	"shoal/command/console"
+	"shoal/command/secrets"
 	"shoal/node/config"
 )
 
@@ -44,15 +42,15 @@ func (d *daemon) reload() reloadResult {
 	if err != nil {
 		var several config.Errors
 		if !errors.As(err, &several) {
-			d.log.Error("Failed to reload server configuration: " + oneLine(err.Error()))
+			d.log.Error("Failed to reload server configuration: " + console.OneLine(err.Error()))
 		}
 		for _, one := range several {
-			d.log.Error("Failed to reload server configuration: " + oneLine(one.Error()))
+			d.log.Error("Failed to reload server configuration: " + console.OneLine(one.Error()))
 		}
 		return reloadResult{err: err}
 	}
 	for _, c := range changes {
-		d.log.Info("Reloaded: " + oneLine(c.String()))
+		d.log.Info("Reloaded: " + console.OneLine(c.String()))
 	}
 	text := "Reloaded server configuration"
 	if digest := d.settings().Digest; digest != "" {
@@ -131,33 +129,7 @@ func (d *daemon) gossipKeys() [][]byte {
 func (d *daemon) saveKeys(keys [][]byte) error {
 	d.savedKeys.Store(&keys)
 	if file := d.settings().GossipKeyFile; file != "" {
-		return writeKeys(file, keys)
+		return secrets.WriteKeys(file, keys)
 	}
 	return nil
-}
-
-// reloadCommand is `shoal reload`.
-func reloadCommand(std streams) *cli.Command {
-	a := newAdminClient(std)
-	return &cli.Command{
-		Name:  "reload",
-		Usage: "have a running server read its configuration again",
-		Description: "All of it counts from then on, or nothing: what is wrong is told here and in the log of the server. " +
-			"It does the same as signal HUP.",
-		Flags: a.flags(),
-		Action: func(c *cli.Context) error {
-			if err := exactArgs(c, 0); err != nil {
-				return err
-			}
-			var got reloadResponse
-			if err := a.call(c.Context, http.MethodPost, "/reload", nil, &got); err != nil {
-				return err
-			}
-			for _, change := range got.Changes {
-				fmt.Fprintln(a.out, change)
-			}
-			_, err := fmt.Fprintf(a.out, "Reloaded, %s changed\n", plural(len(got.Changes), "option"))
-			return err
-		},
-	}
 }

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"shoal/command/console"
 )
 
 // signalCommands maps the commands of --signal to signals.
@@ -66,7 +68,7 @@ func resolvePID(target string) (int, error) {
 	}
 	content, err := os.ReadFile(target)
 	if err != nil {
-		return 0, fmt.Errorf("%s is neither a process number nor a pid file that can be read: %w", quote(target), cause(err))
+		return 0, fmt.Errorf("%s is neither a process number nor a pid file that can be read: %w", console.Quote(target), console.Cause(err))
 	}
 	pid, err := strconv.Atoi(string(bytes.TrimSpace(content)))
 	if err != nil || pid < 1 {

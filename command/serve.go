@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"shoal/command/console"
+	"shoal/command/systemd"
 	"shoal/node"
 	"shoal/node/certs"
 	"shoal/node/config"
@@ -27,9 +29,9 @@ const shutdownTimeout = 3 * time.Second
 const shutdownTimeoutWarning = "Some clients or peers were too slow to take what was waiting for them"
 
 // start runs the server until it is stopped. With -t it only validates the settings.
-func start(ctx context.Context, s *settings, args []string, std streams) error {
+func start(ctx context.Context, s *settings, args []string, std console.Streams) error {
 	path, ignore, test := s.configFile, s.ignoreUnsupported, s.test
-	piped, err := s.pipedInvitation(std.in)
+	piped, err := s.pipedInvitation(std.In)
 	if err != nil {
 		return err
 	}
@@ -45,13 +47,13 @@ func start(ctx context.Context, s *settings, args []string, std streams) error {
 		return err
 	}
 	if !test {
-		return serve(ctx, s, warnings, read, std.err)
+		return serve(ctx, s, warnings, read, std.Err)
 	}
 	if path == "" {
 		return errors.New("-t: needs --config, whose file it tests")
 	}
 	for _, w := range warnings {
-		fmt.Fprintf(std.err, "shoal: %s\n", w)
+		fmt.Fprintf(std.Err, "shoal: %s\n", w)
 	}
 	if err := s.prepare(slog.New(slog.DiscardHandler)); err != nil {
 		return err
@@ -60,9 +62,9 @@ func start(ctx context.Context, s *settings, args []string, std streams) error {
 		return s.withSource(err)
 	}
 	for _, w := range s.certificateWarnings(time.Now()) {
-		fmt.Fprintf(std.err, "shoal: %s\n", w)
+		fmt.Fprintf(std.Err, "shoal: %s\n", w)
 	}
-	_, err = fmt.Fprintf(std.out, "shoal: configuration file %s is valid (%s)\n", path, s.Digest)
+	_, err = fmt.Fprintf(std.Out, "shoal: configuration file %s is valid (%s)\n", path, s.Digest)
 	return err
 }
 
@@ -154,7 +156,7 @@ func serve(ctx context.Context, s *settings, warnings []config.Warning, read rea
 		reloads:       make(chan chan<- reloadResult),
 		read:          read,
 		log:           log,
-		notifier:      newNotifier(log.Logger),
+		notifier:      systemd.NewNotifier(log.Logger),
 	}
 	d.setSettings(s)
 	s.Node.Leave, s.Node.Cluster.KeepGossipKeys = d.requestLeave, d.saveKeys
@@ -179,11 +181,10 @@ func serve(ctx context.Context, s *settings, warnings []config.Warning, read rea
 	d.endpoints = x
 	defer func() { d.endpoints.close() }()
 
-	api := &admin{serverState: d.serverState, log: log.Logger, leave: d.requestLeave, reload: d.requestReload, gossipKeys: d.gossipKeys}
 	x.serve(&endpoints{}, d.serverState, log.Logger)
 	nodeCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	d.notifier.starting(s.Node.Cluster.ReadyTimeout)
+	d.notifier.Starting(s.Node.Cluster.ReadyTimeout)
 	stopped, err := d.start(nodeCtx, stop)
 	if err != nil {
 		return s.withSource(startError(err, &s.Node))
@@ -194,16 +195,16 @@ func serve(ctx context.Context, s *settings, warnings []config.Warning, read rea
 	if !stopped {
 		s.limitRuntime(log.Logger)
 		d.phase.Store(phaseServing)
-		if err = d.announce(api.handler()); err == nil {
-			d.notifier.ready()
-			defer d.notifier.watch(n.Alive)()
+		if err = d.announce(); err == nil {
+			d.notifier.Ready()
+			defer d.notifier.Watch(n.Alive)()
 			d.loop()
 		}
 	}
 
 	log.Info("Initiating Shutdown...")
 	d.phase.Store(phaseStopping)
-	d.notifier.stopping("Shutting down", shutdownTimeout)
+	d.notifier.Stopping("Shutting down", shutdownTimeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	if n.Shutdown(ctx) != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"shoal/command/cmdline"
 	"shoal/node"
 	"shoal/node/auth"
 	"shoal/node/config"
@@ -120,8 +121,7 @@ const (
 
 // flags returns the flags of the server, which write to s.
 func (s *settings) flags() []cli.Flag {
-	number := func(n *int, min, max int) cli.Generic { return numberValue{number: n, min: min, max: max} }
-	size := func(n *int) cli.Generic { return sizeValue{n, math.MaxInt32} }
+	size := func(n *int) cli.Generic { return cmdline.Size(n, math.MaxInt32) }
 	// Credentials in the file override the environment, which may be meant for the client commands.
 	environment := func(name string) []string {
 		if s.HasAuth() {
@@ -161,13 +161,13 @@ func (s *settings) flags() []cli.Flag {
 	}, clusterFlags(s), gossipFlags(s), []cli.Flag{
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_connections",
 			Usage: "clients at once, -1 refuses everybody, `N`",
-			Value: numberValue{&o.MaxConnections, -1, math.MaxInt32, "0 is no limit that makes sense, use -1 to refuse everybody"}},
+			Value: cmdline.NonzeroInt(&o.MaxConnections, -1, math.MaxInt32, "0 is no limit that makes sense, use -1 to refuse everybody")},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_subscriptions",
 			Usage: "subscriptions of a client, `N`", DefaultText: "no limit",
-			Value: number(&o.MaxSubscriptions, 0, math.MaxInt32)},
+			Value: cmdline.Int(&o.MaxSubscriptions, 0, math.MaxInt32)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_subscription_tokens",
 			Usage: "tokens of a subscription, `N`", DefaultText: "no limit",
-			Value: number(&o.MaxSubscriptionTokens, 0, 255)},
+			Value: cmdline.Int(&o.MaxSubscriptionTokens, 0, 255)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_control_line",
 			Usage: "length of a protocol line, `SIZE`", Value: size(&o.MaxControlLine)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_payload",
@@ -176,13 +176,13 @@ func (s *settings) flags() []cli.Flag {
 			Usage: "`SIZE` of what may wait for one client", Value: size(&o.MaxPending)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "pending_budget",
 			Usage: "`SIZE` of what may wait for all clients", DefaultText: "a quarter of the memory, 1GB at most",
-			Value: sizeValue{&o.PendingBudget, math.MaxInt}},
+			Value: cmdline.Size(&o.PendingBudget, math.MaxInt)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "write_deadline",
-			Usage: "`TIME` that a blocked write may take", Value: durationValue{&o.WriteDeadline}},
+			Usage: "`TIME` that a blocked write may take", Value: cmdline.Duration(&o.WriteDeadline)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "ping_interval",
-			Usage: "`TIME` between two pings of a silent client", Value: durationValue{&o.PingInterval}},
+			Usage: "`TIME` between two pings of a silent client", Value: cmdline.Duration(&o.PingInterval)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "ping_max",
-			Usage: "unanswered pings that end a connection, `N`", Value: number(&o.MaxPingsOut, 1, math.MaxInt32)},
+			Usage: "unanswered pings that end a connection, `N`", Value: cmdline.Int(&o.MaxPingsOut, 1, math.MaxInt32)},
 		&cli.BoolFlag{Category: categoryLimits, Name: "no_fast_producer_stall",
 			Usage: "drop messages for a slow consumer instead of pausing who publishes",
 			Value: o.NoFastProducerStall, Destination: &o.NoFastProducerStall},
@@ -194,12 +194,12 @@ func (s *settings) flags() []cli.Flag {
 		&cli.StringFlag{Category: categoryAuth, Name: "auth", EnvVars: environment("SHOAL_AUTH"),
 			Usage: "`TOKEN` that clients must give, or its hash", Destination: &s.login.Token},
 		&cli.GenericFlag{Category: categoryAuth, Name: "auth_timeout",
-			Usage: "`TIME` that a client has to log in", DefaultText: node.DefaultAuthTimeout.String(), Value: durationValue{&o.AuthTimeout}},
+			Usage: "`TIME` that a client has to log in", DefaultText: node.DefaultAuthTimeout.String(), Value: cmdline.Duration(&o.AuthTimeout)},
 	}, s.systemUser.flags(), s.tlsFlags(), s.webSocketFlags(), unsupportedFlags(), []cli.Flag{
 		&cli.StringFlag{Category: categoryLogging, Name: "log", Aliases: []string{"l"},
 			Usage: "append to this `FILE`", DefaultText: "standard error", Value: s.Log.File, Destination: &s.Log.File},
 		&cli.GenericFlag{Category: categoryLogging, Name: "log_size_limit",
-			Usage: "move the file away, and begin a new one, at this `SIZE`", DefaultText: "never", Value: sizeValue{&s.Log.SizeLimit, math.MaxInt}},
+			Usage: "move the file away, and begin a new one, at this `SIZE`", DefaultText: "never", Value: cmdline.Size(&s.Log.SizeLimit, math.MaxInt)},
 		&cli.BoolFlag{Category: categoryLogging, Name: "syslog", Aliases: []string{"s"},
 			Usage: "log to the syslog of this machine", Value: s.Log.Syslog, Destination: &s.Log.Syslog},
 		&cli.GenericFlag{Category: categoryLogging, Name: "remote_syslog", Aliases: []string{"r"},
@@ -218,7 +218,7 @@ func (s *settings) flags() []cli.Flag {
 			Usage: "both of these", Destination: &s.debugAndTrace},
 		&cli.GenericFlag{Category: categoryLogging, Name: "max_traced_msg_len",
 			Usage: "bytes of a message that -V shows, `N`", DefaultText: "all",
-			Value: number(&o.MaxTracedPayload, 0, math.MaxInt32)},
+			Value: cmdline.Int(&o.MaxTracedPayload, 0, math.MaxInt32)},
 
 		&cli.GenericFlag{Category: categoryHTTP, Name: "http_port", Aliases: []string{"m"},
 			Usage:       "serve the dashboard, metrics and health on this `PORT` over HTTP; 0 is off",
@@ -230,7 +230,7 @@ func (s *settings) flags() []cli.Flag {
 			DefaultText: "none", Value: originsValue{&s.HTTPOrigins, new(bool)}},
 		&cli.GenericFlag{Category: categoryHTTP, Name: "max_closed_clients",
 			Usage: "clients to remember that have gone, -1 is none, `N`",
-			Value: numberValue{&o.MaxClosedClients, -1, math.MaxInt32, "use -1 to remember none"}},
+			Value: cmdline.NonzeroInt(&o.MaxClosedClients, -1, math.MaxInt32, "use -1 to remember none")},
 		&cli.GenericFlag{Category: categoryHTTP, Name: "profile",
 			Usage: "serve Go's profiles on 127.0.0.1:`PORT`", DefaultText: "off", Value: portValue{port: &s.ProfilePort}},
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"shoal/command/secrets"
 	"shoal/node"
 	"shoal/node/auth"
 )
@@ -62,7 +63,7 @@ func (u *systemUser) password(log *slog.Logger) (string, error) {
 	password := os.Getenv(systemPasswordVariable)
 	if file := u.passwordFile; file != "" {
 		var err error
-		if password, err = readSecretFile(file, "the password of the system user", log); err != nil {
+		if password, err = secrets.ReadFile(file, "the password of the system user", log); err != nil {
 			return "", fmt.Errorf("--sys_pass_file: %w", err)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"shoal/command/console"
 )
 
 // TestMistakes checks that each usage error is one line that starts with the offending input.
@@ -246,7 +248,7 @@ func TestHelp(t *testing.T) {
 				t.Errorf("%s: %q is there twice", tt.args, line)
 			}
 			headings[line] = true
-			if line = strings.TrimSuffix(line, "\n"); len(line) > helpWidth || strings.TrimRight(line, " ") != line {
+			if line = strings.TrimSuffix(line, "\n"); len(line) > console.Width || strings.TrimRight(line, " ") != line {
 				t.Errorf("%s: a line is too long or ends in blanks: %q", tt.args, line)
 			}
 		}
@@ -272,7 +274,7 @@ func TestVersion(t *testing.T) {
 }
 
 func TestFlagsFirst(t *testing.T) {
-	app := newApp(nil, streams{})
+	app := newApp(nil, console.Streams{})
 	for _, tt := range []struct{ args, want string }{
 		{"shoal", "shoal"},
 		{"shoal -p 4222", "shoal -p 4222"},

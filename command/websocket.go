@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"shoal/command/cmdline"
 	"shoal/node"
 	"shoal/node/auth"
 	"shoal/node/certs"
@@ -94,7 +95,7 @@ type originsValue struct {
 }
 
 func (v originsValue) Set(text string) error {
-	return appendList(text, v.origins, v.given, func(one string) (string, error) { return one, nil })
+	return cmdline.AppendList(text, v.origins, v.given, func(one string) (string, error) { return one, nil })
 }
 
 func (v originsValue) String() string {

@@ -1,0 +1,6 @@
+// Package client implements the subcommands that connect to a server as a NATS client: pub, sub, request, reply and bench.
+//
+//	app.Commands = client.Commands(streams)
+//
+// Start with client.go, which holds the shared connection flags and error messages. pub.go is the simplest command.
+package client
