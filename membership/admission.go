@@ -15,13 +15,12 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// mostMembers bounds how many members are known, so that nobody can fill this node's memory with them.
-const mostMembers = 1024
+// maxMembers limits the number of known members, so that an attacker cannot exhaust this node's memory.
+const maxMembers = 1024
 
-// admission decides who can be a member. Every node asks it about every piece of news that says that
-// somebody lives, and about the whole list of whoever joins it or is joined by it, so a stranger is
-// refused by both sides. It stands in the place of serf's own, which decodes all tags each time: of the news
-// that reach a node while many start, nearly all are what it knows.
+// admission decides which servers may be members. It checks every alive message, and the whole member list on
+// both sides of a join, so both sides refuse a server that does not belong. It replaces serf's own delegate,
+// which decodes all tags every time, although nearly all messages are repeats while many nodes start.
 type admission struct {
 	self    string
 	cluster func() (name string, fixed bool)
@@ -31,8 +30,8 @@ type admission struct {
 	refused atomic.Uint64
 	handle  codec.MsgpackHandle
 
-	mu   sync.Mutex         // guards seen
-	seen map[string]visitor // by ID, whoever was found to be all right
+	mu       sync.Mutex             // guards accepted
+	accepted map[string]validMember // members that passed validation, by ID
 }
 
 var (
@@ -40,9 +39,10 @@ var (
 	_ memberlist.AliveDelegate = (*admission)(nil)
 )
 
-// visitor is somebody who was found to be all right, but for the name of the cluster, which may change.
-type visitor struct {
-	meta    string // as it came
+// validMember is a cached result of validation. The cluster name is still compared every time, because this
+// node's can change.
+type validMember struct {
+	meta    string // the encoded tags
 	at      netip.AddrPort
 	cluster string
 	fixed   bool
@@ -53,24 +53,25 @@ func (a *admission) NotifyAlive(n *memberlist.Node) error {
 	return a.NotifyMerge([]*memberlist.Node{n})
 }
 
-// NotifyMerge implements memberlist's MergeDelegate, which calls it with locks held: it must not call back.
+// NotifyMerge implements memberlist's MergeDelegate. It runs with memberlist's locks held, so it must not
+// call memberlist.
 func (a *admission) NotifyMerge(nodes []*memberlist.Node) error {
 	known := len(a.view.members())
-	strangers := 0
+	unknown := 0
 	for _, n := range nodes {
 		if n.Name == a.self || n.State == memberlist.StateLeft {
 			continue
 		}
 		if _, ok := a.view.member(n.Name); !ok {
-			strangers++
+			unknown++
 		}
 		tags, err := a.check(n)
-		if err == nil && known+strangers > mostMembers {
-			err = fmt.Errorf("there are %d members already", mostMembers)
+		if err == nil && known+unknown > maxMembers {
+			err = fmt.Errorf("there are %d members already", maxMembers)
 		}
 		if err != nil {
 			kind := fieldOf(err)
-			err = fmt.Errorf("%s: %w", describe(clean(tags[tagName]), clean(n.Name), n.Address()), err)
+			err = fmt.Errorf("%s: %w", describe(sanitize(tags[tagName]), sanitize(n.Name), n.Address()), err)
 			a.refused.Add(1)
 			if held, ok := a.limit.allow("refused "+kind, time.Now()); ok {
 				a.log.Warn("Refused a member", "error", err, repeated(held))
@@ -81,7 +82,7 @@ func (a *admission) NotifyMerge(nodes []*memberlist.Node) error {
 	return nil
 }
 
-// fieldOf returns the beginning of an error of check, which is the same for all errors of one field.
+// fieldOf returns the first words of an error from check. They identify the invalid field.
 func fieldOf(err error) string {
 	words := strings.Fields(err.Error())
 	if words[0] == "tag" {
@@ -90,7 +91,8 @@ func fieldOf(err error) string {
 	return strings.Join(words[:min(2, len(words))], " ")
 }
 
-// check says which field keeps somebody from being a member. The tags are there if something is wrong.
+// check returns an error that names the invalid field if n may not be a member. With an error it also returns
+// the tags, if they could be decoded.
 func (a *admission) check(n *memberlist.Node) (tags map[string]string, err error) {
 	ip, ok := netip.AddrFromSlice(n.Addr)
 	if !ok {
@@ -99,15 +101,15 @@ func (a *admission) check(n *memberlist.Node) (tags map[string]string, err error
 	at := netip.AddrPortFrom(ip.Unmap(), n.Port)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	v, ok := a.seen[n.Name]
+	v, ok := a.accepted[n.Name]
 	if !ok || v.meta != string(n.Meta) || v.at != at {
-		if v, tags, err = a.inspect(n, at); err != nil {
+		if v, tags, err = a.validate(n, at); err != nil {
 			return tags, err
 		}
-		if len(a.seen) >= 2*mostMembers {
-			clear(a.seen)
+		if len(a.accepted) >= 2*maxMembers {
+			clear(a.accepted)
 		}
-		a.seen[n.Name] = v
+		a.accepted[n.Name] = v
 	}
 	if name, fixed := a.cluster(); fixed && v.fixed && name != v.cluster {
 		if tags == nil {
@@ -118,8 +120,8 @@ func (a *admission) check(n *memberlist.Node) (tags map[string]string, err error
 	return tags, nil
 }
 
-// inspect looks at all that somebody says of itself.
-func (a *admission) inspect(n *memberlist.Node, at netip.AddrPort) (v visitor, tags map[string]string, err error) {
+// validate checks the ID, the tags and the protocol range of n.
+func (a *admission) validate(n *memberlist.Node, at netip.AddrPort) (v validMember, tags map[string]string, err error) {
 	if tags, err = a.tagsOf(n.Meta); err != nil {
 		return v, nil, err
 	}
@@ -137,16 +139,16 @@ func (a *admission) inspect(n *memberlist.Node, at netip.AddrPort) (v visitor, t
 	if high < protocolMin || low > protocolMax {
 		return v, tags, fmt.Errorf("the protocol range is %d-%d, ours is %d-%d", low, high, protocolMin, protocolMax)
 	}
-	return visitor{string(n.Meta), at, m.Cluster, m.Fixed}, tags, nil
+	return validMember{string(n.Meta), at, m.Cluster, m.Fixed}, tags, nil
 }
 
-// tagsMark is the byte with which serf begins tags.
+// tagsMark is the first byte of serf's encoded tags.
 const tagsMark = 255
 
 // tagsOf decodes tags as serf encodes them.
 func (a *admission) tagsOf(meta []byte) (tags map[string]string, err error) {
 	if len(meta) == 0 || meta[0] != tagsMark || len(meta) > memberlist.MetaMaxSize {
-		return nil, errors.New("the tags are none")
+		return nil, errors.New("the tags are missing or malformed")
 	}
 	if err := codec.NewDecoderBytes(meta[1:], &a.handle).Decode(&tags); err != nil {
 		return nil, errors.New("the tags cannot be decoded")
@@ -154,7 +156,7 @@ func (a *admission) tagsOf(meta []byte) (tags map[string]string, err error) {
 	return tags, nil
 }
 
-// memberOf translates serf's idea of a member. Liveness is left for whoever knows.
+// memberOf converts a serf member. It does not set Liveness.
 func memberOf(sm *serf.Member) (Member, error) {
 	at := netip.AddrPortFrom(ipOf(sm), sm.Port)
 	m := Member{ID: sm.Name, Gossip: at.String()}
@@ -167,8 +169,8 @@ func ipOf(sm *serf.Member) netip.Addr {
 	return ip.Unmap()
 }
 
-// clean makes what a stranger has sent fit for a line.
-func clean(s string) string {
+// sanitize quotes and truncates untrusted text for a log line.
+func sanitize(s string) string {
 	if !printable(s) {
 		return fmt.Sprintf("%.64q", s)
 	}

@@ -7,31 +7,32 @@ import (
 	"time"
 )
 
-// Check finds out whether a member lives to which the node has no connection any more. Gossip alone takes the longer for it
-// the more have died at once, as it asks one after the other and doubts itself first. Check returns at once.
+// Check starts to probe a member to which the node has lost its connection, and returns immediately. Gossip
+// alone is slow when many members fail together: it probes them one by one, and first assumes that the fault
+// is local.
 func (c *Cluster) Check(id string) {
-	c.goes(func(ctx context.Context) {
+	c.spawn(func(ctx context.Context) {
 		if _, busy := c.checking.LoadOrStore(id, true); busy {
 			return
 		}
 		defer c.checking.Delete(id)
 		m, ok := c.view.member(id)
-		if !ok || !m.Lives() || c.usable() != nil {
+		if !ok || !m.Lives() || c.checkRunning() != nil {
 			return
 		}
 		if _, err := c.Ping(ctx, id); err == nil {
-			c.view.answers(time.Now(), id)
+			c.view.responded(time.Now(), id)
 			return
 		}
-		// A firewall refuses connections as well, but not those of all members.
-		if c.refuses(ctx, &m) && !c.o.Reached(ctx, id) {
-			c.view.found(time.Now(), id)
+		// A firewall can refuse connections too, but then other members still reach the server.
+		if c.refusesConnections(ctx, &m) && !c.o.Reached(ctx, id) {
+			c.view.markDead(time.Now(), id)
 		}
 	})
 }
 
-// refuses reports whether nobody listens at the address of a member.
-func (c *Cluster) refuses(ctx context.Context, m *Member) bool {
+// refusesConnections dials m and reports whether the connection is refused.
+func (c *Cluster) refusesConnections(ctx context.Context, m *Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.timing.probeTimeout)
 	defer cancel()
 	nc, err := c.o.Dial(ctx, m.Gossip, false)
@@ -41,5 +42,6 @@ func (c *Cluster) refuses(ctx context.Context, m *Member) bool {
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// Heard returns when a member has answered this node last after it was suspected or checked, zero if it was not or has not.
-func (c *Cluster) Heard(id string) time.Time { return c.view.heard(id) }
+// Heard returns the time of a member's last response to a ping that was sent because of a suspicion or by
+// [Cluster.Check]. It returns the zero time if there was none.
+func (c *Cluster) Heard(id string) time.Time { return c.view.lastResponse(id) }

@@ -23,10 +23,6 @@ var (
 // defaultResolver looks up the names of seeds.
 var defaultResolver resolver = net.DefaultResolver
 
-// eventBacklog is how many events may wait. The library holds a lock while it waits for room, so there
-// must always be some.
-const eventBacklog = 4096
-
 // Cluster is this node's membership in a cluster.
 type Cluster struct {
 	o       Options
@@ -34,13 +30,13 @@ type Cluster struct {
 	limit   *limiter
 	view    *view
 	keyring *Keyring
-	tags    ownTags
+	tags    localTags
 	joiner  *joiner
 
-	journal    *journal
+	inspector  *inspector
 	transport  *transport
 	admission  *admission
-	libraryLog *libraryLog
+	logAdapter *logAdapter
 	conf       *serf.Config
 	serf       *serf.Serf
 	list       *memberlist.Memberlist
@@ -49,30 +45,30 @@ type Cluster struct {
 
 	drift           atomic.Uint64
 	stuck, stopped  atomic.Bool
-	asking          atomic.Bool // somebody waits for the library's list of members
-	checking        sync.Map    // IDs of members that Check is finding out about
+	listing         atomic.Bool // a call to serf.Members is in progress
+	checking        sync.Map    // IDs of the members that Check is probing
 	warnedOfStreams atomic.Bool
 
 	peersMu sync.Mutex // guards peers
 	peers   peersFile
 
-	stateFailure atomic.Pointer[error] // of writing them
+	stateErr atomic.Pointer[error] // result of the last update of the peers file
 
-	ctx    context.Context // ends when the cluster is closed
-	cancel context.CancelFunc
-	wg     sync.WaitGroup // goroutines that end with ctx
-	ended  chan struct{}  // closed when the library has shut down
-	heard  sync.WaitGroup // the goroutine that reads events, which outlives the library
+	ctx         context.Context // canceled by Close
+	cancel      context.CancelFunc
+	wg          sync.WaitGroup // goroutines that end with ctx
+	ended       chan struct{}  // closed when serf has shut down
+	eventReader sync.WaitGroup // the readEvents goroutine, which outlives serf
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards closed and left
 	closed bool       // no more goroutines are started
-	gone   bool       // Leave was called
+	left   bool       // Leave was called
 
-	leave sync.Mutex // held while leaving or closing, which the library cannot do at the same time
+	leaveMu sync.Mutex // serializes serf's Leave and Shutdown, which must not overlap
 }
 
-// Start makes the node a member of a cluster of its own, and has it join others in the background, for as
-// long as it runs. ctx is only looked at for whether to start at all.
+// Start creates a cluster with this node as its only member, and keeps joining the seeds in the background
+// until Close. Canceling ctx after Start has returned has no effect.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -102,40 +98,40 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	c.rememberPeers(boot)
-	c.journal = &journal{view: c.view, keyring: c.keyring.keys}
-	c.admission = &admission{seen: make(map[string]visitor), self: o.ID, cluster: o.Cluster, view: c.view, log: o.Logger, limit: c.limit}
-	c.libraryLog = &libraryLog{log: o.Logger, limit: c.limit, noUDP: c.useStreams,
-		missed: func(id string) { c.view.missed(time.Now(), id) }}
-	c.transport = newTransport(&c.o, c.journal, c.limit)
-	c.transport.offers = func(nc net.Conn) { c.takeOffer(nc, nc.RemoteAddr().String()) }
-	c.transport.named = c.joiner.seeds.isNamed
+	c.loadPeers(boot)
+	c.inspector = &inspector{view: c.view, keyring: c.keyring.keys}
+	c.admission = &admission{accepted: make(map[string]validMember), self: o.ID, cluster: o.Cluster, view: c.view, log: o.Logger, limit: c.limit}
+	c.logAdapter = &logAdapter{log: o.Logger, limit: c.limit, noUDP: c.useStreams,
+		probeFailed: func(id string) { c.view.probeFailed(time.Now(), id) }}
+	c.transport = newTransport(&c.o, c.inspector, c.limit)
+	c.transport.serveOffer = func(nc net.Conn) { c.serveOffer(nc, nc.RemoteAddr().String()) }
+	c.transport.isSeed = c.joiner.seeds.isConfigured
 	c.transport.keys = c.keyring.Keys
 	c.conf = c.configure(tags)
 
-	c.heard.Go(c.hear)
+	c.eventReader.Go(c.readEvents)
 	if c.serf, err = serf.Create(c.conf); err != nil {
 		c.cancel()
 		_ = c.transport.Shutdown()
 		close(c.ended)
-		c.heard.Wait()
+		c.eventReader.Wait()
 		return nil, fmt.Errorf("cannot start gossip: %w", err)
 	}
 	c.list = c.serf.Memberlist()
 	if o.Packets == nil {
 		o.Logger.Warn("There is no UDP socket for gossip: all of it goes over TCP")
 	}
-	for _, run := range []func(context.Context){c.joiner.run, c.joiner.resyncAll, c.maintain, c.watch} {
+	for _, run := range []func(context.Context){c.joiner.run, c.joiner.resyncAll, c.maintain, c.watchShutdown} {
 		c.wg.Go(func() { run(c.ctx) })
 	}
 	for range queryWorkers {
-		c.wg.Go(func() { c.answerAll(c.ctx) })
+		c.wg.Go(func() { c.serveQueries(c.ctx) })
 	}
 	return c, nil
 }
 
-// rememberPeers has the node look for members where they were when it last ran.
-func (c *Cluster) rememberPeers(now time.Time) {
+// loadPeers adds the addresses in the peers file as temporary seeds.
+func (c *Cluster) loadPeers(now time.Time) {
 	c.peers.dir = c.o.StateDir
 	if c.peers.dir == "" {
 		return
@@ -146,83 +142,18 @@ func (c *Cluster) rememberPeers(now time.Time) {
 	}
 	c.peers.list = list
 	for _, p := range list {
-		c.joiner.seeds.hint(p.Gossip, now.Add(peerTime))
+		c.joiner.seeds.addHint(p.Gossip, now.Add(peerTTL))
 	}
 }
 
-// hear updates the view with what the library says, and does nothing else, since the library waits for it
-// with a lock held. It must call nothing of the library that takes that lock.
-func (c *Cluster) hear() {
-	for {
-		var e serf.Event
-		select {
-		case e = <-c.events:
-		case <-c.ended:
-			// What was sent before that is worth nothing any more, and there is room for what is not.
-			return
-		}
-		var batch []event
-		for range 256 {
-			batch = c.translate(batch, e)
-			select {
-			case e = <-c.events:
-				continue
-			default:
-			}
-			break
-		}
-		if len(batch) == 0 {
-			continue
-		}
-		c.view.apply(time.Now(), batch...)
-		if slices.ContainsFunc(batch, func(e event) bool { return e.kind == failed }) {
-			c.joiner.nudge() // to look for it, see redial
-		}
-	}
-}
-
-// kinds are our names for serf's events.
-var kinds = map[serf.EventType]kind{
-	serf.EventMemberJoin:   joined,
-	serf.EventMemberUpdate: updated,
-	serf.EventMemberLeave:  left,
-	serf.EventMemberFailed: failed,
-	serf.EventMemberReap:   reaped,
-}
-
-// translate appends what an event means for members. A query goes to those who answer queries.
-func (c *Cluster) translate(batch []event, e serf.Event) []event {
-	switch e := e.(type) {
-	case serf.MemberEvent:
-		if k, ok := kinds[e.Type]; ok {
-			for i := range e.Members {
-				batch = append(batch, event{k, c.memberOf(&e.Members[i])})
-			}
-		}
-	case *serf.Query:
-		select {
-		case c.queries <- e:
-		default: // whoever asks sees that there is no answer
-		}
-	}
-	return batch
-}
-
-// memberOf translates serf's idea of a member, as far as it makes sense: admission has seen it already.
-func (c *Cluster) memberOf(sm *serf.Member) Member {
-	m, _ := memberOf(sm)
-	m.Self = m.ID == c.o.ID
-	return m
-}
-
-// watch notices if the library stops by itself.
-func (c *Cluster) watch(ctx context.Context) {
+// watchShutdown reports an unexpected shutdown of serf.
+func (c *Cluster) watchShutdown(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-c.serf.ShutdownCh():
 		if ctx.Err() == nil {
 			c.stopped.Store(true)
-			c.o.Logger.Error("Gossip has stopped by itself: this server should be restarted")
+			c.o.Logger.Error("Gossip has stopped unexpectedly: this server should be restarted")
 			if c.o.Stopped != nil {
 				c.o.Stopped()
 			}
@@ -230,19 +161,19 @@ func (c *Cluster) watch(ctx context.Context) {
 	}
 }
 
-// useStreams has packets for a member go over a stream, since UDP does not reach it.
+// useStreams switches the packets for a member to a stream, because UDP does not reach it.
 func (c *Cluster) useStreams(id string) {
 	m, ok := c.view.member(id)
 	if !ok {
 		return
 	}
-	if c.transport.pipes.prefer(m.Gossip, time.Now()) && !c.warnedOfStreams.Swap(true) {
+	if c.transport.tunnels.enable(m.Gossip, time.Now()) && !c.warnedOfStreams.Swap(true) {
 		c.o.Logger.Warn("Gossip packets over UDP get lost, so they go over TCP; is the cluster port open for UDP?", "member", m.describe())
 	}
 }
 
-// goes runs f in a goroutine that Close waits for, unless the cluster is closed.
-func (c *Cluster) goes(f func(ctx context.Context)) {
+// spawn runs f in a goroutine that Close waits for. It does nothing after Close.
+func (c *Cluster) spawn(f func(ctx context.Context)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed {
@@ -250,24 +181,24 @@ func (c *Cluster) goes(f func(ctx context.Context)) {
 	}
 }
 
-// usable says why nothing can be done any more, if so.
-func (c *Cluster) usable() error {
+// checkRunning returns an error after Leave or Close.
+func (c *Cluster) checkRunning() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.closed:
 		return errClosed
-	case c.gone:
+	case c.left:
 		return errHasLeft
 	}
 	return nil
 }
 
-// alone reports whether no other member is known to live.
-func (c *Cluster) alone() bool { return c.list.NumMembers() <= 1 }
+// isAlone reports whether this node is the only live member.
+func (c *Cluster) isAlone() bool { return c.list.NumMembers() <= 1 }
 
-// settle waits a moment for what the library has just learned to be in the view.
-func (c *Cluster) settle(ctx context.Context) {
+// waitForView waits up to 100 ms for the view to catch up with memberlist.
+func (c *Cluster) waitForView(ctx context.Context) {
 	for range 20 {
 		n := 0
 		for _, m := range c.view.members() {
@@ -286,29 +217,29 @@ func (c *Cluster) settle(ctx context.Context) {
 	}
 }
 
-// Stream hands in a stream that somebody has opened to this node with [Options.Dial]. It returns at once. It
-// calls proved when the other side has shown that it has a key of the cluster, which it never does without keys.
+// Stream takes over an inbound stream that a peer opened with [Options.Dial]. It does not block. It calls
+// proved once the peer has proved that it has a gossip key, and never if gossip is unencrypted.
 func (c *Cluster) Stream(nc net.Conn, proved func()) { c.transport.accept(nc, proved) }
 
-// Members returns all known members, this one included, ordered by ID: what the node believes at this
-// moment. A server that was started again is there once, as it is now. It never waits. The list is shared and must not
-// be changed.
+// Members returns a snapshot of all known members, including this one, sorted by ID. A restarted server
+// appears once, with its latest ID. Members does not block. The slice is shared and must not be modified.
 func (c *Cluster) Members() []Member { return *c.view.latest.Load() }
 
-// Member returns the member with that ID, also one whose place another one has taken.
+// Member returns the member with the given ID, even if a newer member has replaced it.
 func (c *Cluster) Member(id string) (Member, bool) { return c.view.member(id) }
 
-// Contacted reports whether this node has compared notes with another member, so that Members has all whom
-// that one knew, or has no seed but itself. Changed has a value when it becomes so.
+// Contacted reports whether this node has received the full member list of another member, or has no seed
+// except itself. [Cluster.Changed] signals when it becomes true.
 func (c *Cluster) Contacted() bool { return c.joiner.contacted.Load() }
 
-// Changed has a value when Members has changed since the last value was taken. It is for one reader.
+// Changed returns a channel that is ready when Members has changed since the last receive. Only one goroutine
+// may receive from it.
 func (c *Cluster) Changed() <-chan struct{} { return c.view.changed }
 
-// Join adds seeds at run time, and contacts them. It returns nil if one of them answers, and is another
-// server than this one; they stay seeds in any case.
+// Join adds seeds at run time and contacts them. It returns nil if at least one other server responds. The
+// addresses remain seeds even if none does.
 func (c *Cluster) Join(ctx context.Context, addrs []string) error {
-	if err := c.usable(); err != nil {
+	if err := c.checkRunning(); err != nil {
 		return err
 	}
 	var errs []error
@@ -331,7 +262,7 @@ func (c *Cluster) Join(ctx context.Context, addrs []string) error {
 			return err
 		}
 	}
-	defer c.joiner.nudge()
+	defer c.joiner.wakeUp()
 	slices.Sort(list)
 	ok := false
 	for addr, err := range c.joiner.contact(ctx, slices.Compact(list)) {
@@ -346,10 +277,10 @@ func (c *Cluster) Join(ctx context.Context, addrs []string) error {
 	return errors.Join(errs...)
 }
 
-// ReplaceSeeds has this node try the seeds in next rather than those in old. Others stay, such as those of
-// [Cluster.Join]. Nobody leaves the list of members by it.
+// ReplaceSeeds replaces the seeds in old with those in next. It keeps other seeds, such as those added by
+// [Cluster.Join], and removes no members.
 func (c *Cluster) ReplaceSeeds(old, next []string) error {
-	if err := c.usable(); err != nil {
+	if err := c.checkRunning(); err != nil {
 		return err
 	}
 	for _, text := range next {
@@ -367,23 +298,23 @@ func (c *Cluster) ReplaceSeeds(old, next []string) error {
 			return err
 		}
 	}
-	c.joiner.nudge()
+	c.joiner.wakeUp()
 	return nil
 }
 
-// Hint tells of an IP address and port where gossip of another member may be found, learned elsewhere. It
-// is tried for a while.
+// Hint adds a temporary seed: the IP address and port of a possible member that the caller has discovered
+// outside gossip.
 func (c *Cluster) Hint(addr string) {
-	added := c.joiner.seeds.hint(addr, time.Now().Add(hintTime))
-	if c.transport.forgetForeign(addr) || added {
-		c.joiner.nudge()
+	added := c.joiner.seeds.addHint(addr, time.Now().Add(hintTTL))
+	if c.transport.clearForeign(addr) || added {
+		c.joiner.wakeUp()
 	}
 }
 
-// Forget has all members treat one that has failed as one that has left: it is not dialled any more, nor
-// waited for, and vanishes from the list after a while. If it is not dead after all, it comes back.
+// Forget marks a failed member as left in the whole cluster. The members stop dialing it and waiting for it,
+// and later drop it from their lists. If it is still running, it rejoins.
 func (c *Cluster) Forget(ctx context.Context, id string) error {
-	if err := c.usable(); err != nil {
+	if err := c.checkRunning(); err != nil {
 		return err
 	}
 	m, ok := c.view.member(id)
@@ -397,10 +328,10 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 		return nil
 	}
 	done := make(chan struct{})
-	c.goes(func(context.Context) {
+	c.spawn(func(context.Context) {
 		defer close(done)
-		// Its variant that forgets at once would also forget a member that lives, for those who see it
-		// alive when they hear of it. Its only error is that it has not waited until all was sent.
+		// RemoveFailedNodePrune would also remove the member from nodes that see it alive. The only possible
+		// error is a broadcast timeout.
 		_ = c.serf.RemoveFailedNode(id)
 	})
 	select {
@@ -413,11 +344,11 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 	}
 }
 
-// Keyring returns what changes the keys of the cluster.
+// Keyring returns the keyring that manages the cluster's gossip keys.
 func (c *Cluster) Keyring() *Keyring { return c.keyring }
 
-// Close ends the membership without a goodbye, unless Leave has said it, and returns when nothing of it
-// runs any more. If Leave is under way, it waits for that.
+// Close stops gossip and waits for its goroutines and for a Leave in progress. It does not notify the other
+// members; call Leave first for that.
 func (c *Cluster) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -431,17 +362,17 @@ func (c *Cluster) Close() error {
 		c.savePeers(time.Now(), true)
 	}
 	c.cancel()
-	c.leave.Lock()
-	err := c.serf.Shutdown() // and with it the transport
-	c.leave.Unlock()
+	c.leaveMu.Lock()
+	err := c.serf.Shutdown() // also shuts down the transport
+	c.leaveMu.Unlock()
 	c.wg.Wait()
 	close(c.ended)
-	c.heard.Wait()
+	c.eventReader.Wait()
 	return err
 }
 
 func (c *Cluster) hasLeft() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.gone
+	return c.left
 }

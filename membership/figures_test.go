@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// TestFigures prints how long it takes until all members see what has happened, in clusters within this
-// process, with the profile for a LAN. It is run for the figures in docs/membership.md:
+// TestFigures prints how long an in-process cluster with the LAN profile takes to converge after a join, a
+// failure and a recovery. It produces the figures in docs/membership.md:
 //
 //	SHOAL_FIGURES=5 go test -count=1 -v -run TestFigures ./membership
 //
-// where the number is that of runs.
+// The value is the number of runs.
 func TestFigures(t *testing.T) {
 	runs, _ := strconv.Atoi(os.Getenv("SHOAL_FIGURES"))
 	if runs == 0 {
@@ -30,20 +30,20 @@ func TestFigures(t *testing.T) {
 			lan := func(o *Options) { o.Profile = LAN }
 			began := time.Now()
 			nodes := startCluster(t, nw, n, lan)
-			together(t, nodes)
+			waitConverged(t, nodes)
 			note("join", began)
 
-			time.Sleep(7 * time.Second) // until nothing of that goes on any more
+			time.Sleep(7 * time.Second) // until the resyncs after the join have finished
 			frozen := nodes[n-1]
-			nw.put(1, frozen)
+			nw.partition(1, frozen)
 			began = time.Now()
-			liveness(t, nodes[:n-1], frozen, Suspect)
+			waitLiveness(t, nodes[:n-1], frozen, Suspect)
 			note("suspect", began)
-			liveness(t, nodes[:n-1], frozen, Failed)
+			waitLiveness(t, nodes[:n-1], frozen, Failed)
 			note("failed", began)
-			nw.put(0, frozen)
+			nw.partition(0, frozen)
 			began = time.Now()
-			together(t, nodes)
+			waitConverged(t, nodes)
 			note("back", began)
 			for _, node := range nodes {
 				node.kill()

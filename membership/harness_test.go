@@ -19,13 +19,13 @@ import (
 	"go.uber.org/goleak"
 )
 
-// patience is how long a test waits for what normally takes a fraction of a second.
-const patience = 30 * time.Second
+// testTimeout limits the wait for events that normally take a fraction of a second.
+const testTimeout = 30 * time.Second
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	// The library does not wait for a probe that is under way, which takes up to 4 s.
-	for deadline := time.Now().Add(patience); code == 0; {
+	// memberlist's shutdown does not wait for a probe in progress, which takes up to 4 s.
+	for deadline := time.Now().Add(testTimeout); code == 0; {
 		err := goleak.Find()
 		if err == nil {
 			break
@@ -38,23 +38,23 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// network is what the nodes of a test are connected by. It can be cut.
+// network connects the nodes of a test. It simulates partitions and packet loss.
 type network struct {
 	mu           sync.Mutex
-	island       map[string]int // gossip address -> side of a split; what is not there is on side 0
+	side         map[string]int // side of the partition by gossip address; the default is 0
 	noUDP, noTCP bool
-	loss         float64                  // of packets
-	drops        func(packet []byte) bool // which packets get lost besides, nil if none
+	loss         float64                  // fraction of packets that are dropped
+	drops        func(packet []byte) bool // selects more packets to drop; may be nil
 }
 
-func newNetwork() *network { return &network{island: make(map[string]int)} }
+func newNetwork() *network { return &network{side: make(map[string]int)} }
 
-// put moves nodes to a side of a split.
-func (n *network) put(side int, nodes ...*testNode) {
+// partition moves nodes to one side of a network partition.
+func (n *network) partition(side int, nodes ...*testNode) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, t := range nodes {
-		n.island[t.addr] = side
+		n.side[t.addr] = side
 	}
 }
 
@@ -67,13 +67,13 @@ func (n *network) set(f func(*network)) {
 func (n *network) connected(a, b string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.island[a] == n.island[b] && !n.noTCP
+	return n.side[a] == n.side[b] && !n.noTCP
 }
 
 func (n *network) carries(a, b string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.island[a] == n.island[b] && !n.noUDP && mrand.Float64() >= n.loss
+	return n.side[a] == n.side[b] && !n.noUDP && mrand.Float64() >= n.loss
 }
 
 func (n *network) drop(packet []byte) bool {
@@ -96,7 +96,7 @@ func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	return p.PacketConn.WriteTo(b, to)
 }
 
-// testNode plays the node: it has a cluster port, and hands what comes there to its Cluster.
+// testNode stands in for a server. It listens on a cluster port and passes connections to its Cluster.
 type testNode struct {
 	*Cluster
 	t       testing.TB
@@ -108,7 +108,7 @@ type testNode struct {
 	wg      sync.WaitGroup
 	once    sync.Once
 	ready   chan struct{}
-	proved  atomic.Int64 // streams of others that have shown that they have a key
+	proved  atomic.Int64 // number of inbound streams that proved a key
 }
 
 func newID() string {
@@ -122,7 +122,7 @@ func newID() string {
 	return string(b)
 }
 
-// logBuffer collects what was logged.
+// logBuffer collects log output.
 type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -140,7 +140,7 @@ func (l *logBuffer) String() string {
 	return l.text.String()
 }
 
-// listen opens a cluster port: TCP and UDP of the same number.
+// listen opens a TCP listener and a UDP socket on the same port.
 func listen(t testing.TB, addr string) (net.Listener, net.PacketConn) {
 	t.Helper()
 	for range 100 {
@@ -158,7 +158,7 @@ func listen(t testing.TB, addr string) (net.Listener, net.PacketConn) {
 	return nil, nil
 }
 
-// prepare opens the port of a node, so that others can be told of it before it starts.
+// prepare opens the port of a node, so that its address is known before it starts.
 func prepare(t testing.TB, nw *network, at string) *testNode {
 	t.Helper()
 	n := &testNode{t: t, network: nw, log: new(logBuffer), ready: make(chan struct{})}
@@ -167,7 +167,7 @@ func prepare(t testing.TB, nw *network, at string) *testNode {
 	return n
 }
 
-// start starts a node of profile Local, with what tune changes of its options, until the test ends.
+// start runs the node with the Local profile until the test ends. The tune functions modify its options.
 func (n *testNode) start(name string, join []string, tune ...func(*Options)) *testNode {
 	n.t.Helper()
 	if err := n.tryStart(name, join, tune...); err != nil {
@@ -220,7 +220,7 @@ func startNode(t testing.TB, nw *network, name string, join []string, tune ...fu
 	return prepare(t, nw, "127.0.0.1:0").start(name, join, tune...)
 }
 
-// kill ends a node without a goodbye.
+// kill stops a node without calling Leave.
 func (n *testNode) kill() {
 	n.once.Do(func() {
 		n.ln.Close()
@@ -257,10 +257,10 @@ func startCluster(t testing.TB, nw *network, n int, tune ...func(*Options)) []*t
 	return list
 }
 
-// eventually waits until ok returns an empty string, which otherwise says what is missing.
+// eventually polls until ok returns an empty string. Any other string describes the unmet condition.
 func eventually(t testing.TB, what string, ok func() string) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(testTimeout)
 	for {
 		missing := ok()
 		if missing == "" {
@@ -273,7 +273,7 @@ func eventually(t testing.TB, what string, ok func() string) {
 	}
 }
 
-// sees returns "" if each of nodes sees exactly those members of others as living.
+// sees returns "" if every node in nodes sees exactly the members in others as alive.
 func sees(nodes, others []*testNode) string {
 	for _, n := range nodes {
 		living := make(map[string]bool)
@@ -285,7 +285,7 @@ func sees(nodes, others []*testNode) string {
 		for _, o := range others {
 			if !living[o.o.ID] {
 				m, ok := n.Member(o.o.ID)
-				return fmt.Sprintf("%s does not see %s: %s since %v, known %v, the library knows %d", n.o.Name, o.o.Name, m.Liveness, time.Since(m.Since), ok, n.list.NumMembers())
+				return fmt.Sprintf("%s does not see %s: %s since %v, known %v, memberlist knows %d", n.o.Name, o.o.Name, m.Liveness, time.Since(m.Since), ok, n.list.NumMembers())
 			}
 		}
 		if len(living) != len(others) {
@@ -295,14 +295,14 @@ func sees(nodes, others []*testNode) string {
 	return ""
 }
 
-// together waits until nodes see each other and nobody else.
-func together(t testing.TB, nodes []*testNode) {
+// waitConverged waits until the nodes see each other, and no other member, as alive.
+func waitConverged(t testing.TB, nodes []*testNode) {
 	t.Helper()
 	eventually(t, "one cluster", func() string { return sees(nodes, nodes) })
 }
 
-// liveness waits until each of nodes thinks so of a member.
-func liveness(t testing.TB, nodes []*testNode, of *testNode, want Liveness) {
+// waitLiveness waits until all nodes report the wanted liveness for a member.
+func waitLiveness(t testing.TB, nodes []*testNode, of *testNode, want Liveness) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("%s is %s", of.o.Name, want), func() string {
 		for _, n := range nodes {
@@ -318,8 +318,8 @@ func liveness(t testing.TB, nodes []*testNode, of *testNode, want Liveness) {
 	})
 }
 
-// logs waits until a node has logged all of these in one line.
-func (n *testNode) logs(parts ...string) {
+// waitLog waits until the node has logged a line that contains all parts.
+func (n *testNode) waitLog(parts ...string) {
 	n.t.Helper()
 	eventually(n.t, "log of "+n.o.Name, func() string {
 		for line := range strings.Lines(n.log.String()) {
@@ -333,4 +333,10 @@ func (n *testNode) logs(parts ...string) {
 		}
 		return fmt.Sprintf("no line with %q in\n%s", parts, n.log)
 	})
+}
+
+func randomBytes(n int) []byte {
+	b := make([]byte, n)
+	rand.Read(b)
+	return b
 }

@@ -1,40 +1,40 @@
 package membership
 
-// Health is how this node's part of the gossip is doing.
+// Health holds the gossip status and statistics of this node.
 type Health struct {
-	// Score is 0 if probes work as they should. It grows up to 7 while this node itself seems to be too
-	// slow, and it is then slower to accuse others.
+	// Score is 0 while probes succeed. It rises up to 7 while this node itself seems slow. A higher score
+	// makes the node slower to suspect other members.
 	Score  int
-	Joined bool // some other member lives
-	// Members by what is thought of them, this one included.
+	Joined bool // at least one other member is live
+	// The number of members by liveness, including this one.
 	Alive, Suspect, Failed, Left int
-	// LastJoin is why the last attempt to contact a seed has failed; empty if it has not.
+	// LastJoin is the error of the last attempt to contact a seed, or empty if it succeeded.
 	LastJoin string
-	Drift    uint64 // times that the list of members had to be repaired
-	Stuck    bool   // the library does not answer: restart the server
-	Stopped  bool   // the library has stopped by itself
-	// Refused counts packets and streams that were not gossip of this cluster, and MembersRefused members
-	// that may not be in it.
+	Drift    uint64 // number of repairs to the member list
+	Stuck    bool   // serf does not respond; restart the server
+	Stopped  bool   // serf has shut down unexpectedly
+	// Refused counts packets and streams that were not gossip of this cluster. MembersRefused counts refusals
+	// of members.
 	Refused, MembersRefused uint64
-	// Unread counts packets of this node that it could not read again. If it grows, suspects are not seen.
+	// Unread counts outgoing packets that this node could not decode. If it grows, suspicions go unnoticed.
 	Unread uint64
-	// StreamOnly is the number of members that get their packets over a stream, because UDP does not reach
-	// them; if NoUDP, all do, because there is no socket.
+	// StreamOnly is the number of members that get their packets over a stream because UDP does not reach
+	// them. NoUDP means that there is no UDP socket, so all members do.
 	StreamOnly int
 	NoUDP      bool
 	Sealed     bool // gossip is encrypted
 }
 
-// Health returns how this node's part of the gossip is doing.
+// Health returns the gossip status and statistics of this node.
 func (c *Cluster) Health() Health {
 	h := Health{
 		Score: c.list.GetHealthScore(), Drift: c.drift.Load(), Stuck: c.stuck.Load(), Stopped: c.stopped.Load(),
-		Refused:        c.transport.refused.Load() + c.libraryLog.refused.Load(),
-		MembersRefused: c.admission.refused.Load(), Unread: c.journal.unread.Load(),
-		StreamOnly: c.transport.pipes.blocked(), NoUDP: c.o.Packets == nil, Sealed: c.keyring.keys != nil,
+		Refused:        c.transport.refused.Load() + c.logAdapter.refused.Load(),
+		MembersRefused: c.admission.refused.Load(), Unread: c.inspector.undecoded.Load(),
+		StreamOnly: c.transport.tunnels.blocked(), NoUDP: c.o.Packets == nil, Sealed: c.keyring.keys != nil,
 	}
 	c.joiner.mu.Lock()
-	h.LastJoin = c.joiner.last
+	h.LastJoin = c.joiner.lastError
 	c.joiner.mu.Unlock()
 	for _, m := range c.Members() {
 		switch m.Liveness {

@@ -16,36 +16,34 @@ import (
 )
 
 const (
-	// firstRetry and lastRetry are the shortest and the longest time between two attempts of a node that
-	// knows nobody; retryGrowth is by how much it grows, and jitter by how much it varies.
-	firstRetry, lastRetry = 100 * time.Millisecond, 2 * time.Second
-	retryGrowth           = 1.6
-	jitter                = 0.25
-	// contactsAtOnce is how many seeds are contacted at the same time.
-	contactsAtOnce = 4
-	// redialsAtOnce is how many failed members are contacted one after the other.
-	redialsAtOnce = 2
-	// aliasFactor is by how much rarer a seed is contacted that answers but is no member's address, such
-	// as a balancer in front of the cluster.
+	// minBackoff and maxBackoff bound the delay between the join attempts of a node that is alone. The delay
+	// grows by backoffFactor and varies by the fraction jitter.
+	minBackoff, maxBackoff = 100 * time.Millisecond, 2 * time.Second
+	backoffFactor          = 1.6
+	jitter                 = 0.25
+	// maxConcurrentJoins limits the number of seeds that are contacted concurrently.
+	maxConcurrentJoins = 4
+	// maxRedials limits the number of failed members that one call to redial tries.
+	maxRedials = 2
+	// aliasFactor multiplies the seed interval for an alias: an address that responds but belongs to no
+	// member, such as a load balancer.
 	aliasFactor = 6
 )
 
-// joiner keeps the node in touch with its seeds, for as long as it runs. While it knows nobody it tries
-// them all, again and again; later only those that are not members that live. This is what heals a split,
-// however old, what pulls in a seed that has restarted with an empty memory, and what brings a cluster
-// together whose members have all started in the same moment.
+// joiner contacts the seeds for as long as the node runs. While the node is alone, it retries all seeds.
+// Later it retries only seeds that are not live members. This heals partitions of any age, brings back a seed
+// that restarted without state, and forms a cluster whose members all start together.
 type joiner struct {
 	c       *Cluster
 	seeds   *seeds
-	wake    chan struct{} // capacity 1: there may be somebody new to contact
-	resync  chan string   // addresses to compare notes with again, soon
+	wake    chan struct{} // signals a new address to contact; capacity 1
+	resync  chan string   // addresses to sync with again soon
 	aliases map[string]time.Time
-	// contacted says that notes were compared with somebody, and that the members are what came of it, or that
-	// there is no seed to compare them with.
+	// contacted is set once the view holds the result of a full sync, or there is no seed to sync with.
 	contacted atomic.Bool
 
-	mu   sync.Mutex // guards the rest
-	last string     // why the last attempt has failed; empty if it has not
+	mu        sync.Mutex // guards lastError
+	lastError string     // error of the last attempt; empty after a success
 }
 
 func newJoiner(c *Cluster) *joiner {
@@ -55,8 +53,8 @@ func newJoiner(c *Cluster) *joiner {
 	}
 }
 
-// nudge has run look at once.
-func (j *joiner) nudge() {
+// wakeUp wakes the run loop.
+func (j *joiner) wakeUp() {
 	select {
 	case j.wake <- struct{}{}:
 	default:
@@ -65,9 +63,9 @@ func (j *joiner) nudge() {
 
 // run contacts seeds until ctx ends.
 func (j *joiner) run(ctx context.Context) {
-	retry := firstRetry
-	soon := slices.Clone(j.c.timing.resync) // looks that come earlier, after the node has joined
-	var seedsAgain time.Time                // when seeds are due
+	backoff := minBackoff
+	soon := slices.Clone(j.c.timing.resync) // shorter intervals for the first rounds after a join
+	var nextRound time.Time                 // time of the next round
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -75,12 +73,12 @@ func (j *joiner) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-j.wake:
-			retry = firstRetry
+			backoff = minBackoff
 		case <-timer.C:
 		}
-		wasAlone := j.c.alone()
-		if now := time.Now(); wasAlone || !now.Before(seedsAgain) {
-			j.round(ctx)
+		wasAlone := j.c.isAlone()
+		if now := time.Now(); wasAlone || !now.Before(nextRound) {
+			j.contactSeeds(ctx)
 			wait := j.c.timing.seedInterval
 			if wasAlone {
 				soon = slices.Clone(j.c.timing.resync)
@@ -88,27 +86,26 @@ func (j *joiner) run(ctx context.Context) {
 			if len(soon) > 0 {
 				wait, soon = min(wait, soon[0]), soon[1:]
 			}
-			seedsAgain = now.Add(vary(wait))
+			nextRound = now.Add(withJitter(wait))
 		}
-		wait := time.Until(seedsAgain)
+		wait := time.Until(nextRound)
 		if j.redial(ctx) {
-			wait = min(wait, vary(j.c.timing.redialInterval))
+			wait = min(wait, withJitter(j.c.timing.redialInterval))
 		}
-		if j.c.alone() && !j.seeds.none() {
-			wait = min(wait, vary(retry))
-			retry = min(time.Duration(float64(retry)*retryGrowth), lastRetry)
+		if j.c.isAlone() && !j.seeds.isEmpty() {
+			wait = min(wait, withJitter(backoff))
+			backoff = min(time.Duration(float64(backoff)*backoffFactor), maxBackoff)
 		} else {
-			retry = firstRetry
+			backoff = minBackoff
 		}
 		timer.Reset(wait)
 	}
 }
 
-// redial contacts members that have failed, in case they are back, and reports whether there are any. Each
-// side of a split makes about as many attempts as it has lost members, shared among those that it still
-// has: so the smaller side does most of the work, and a cluster of fifty that has lost one does not storm
-// its address.
-func (j *joiner) redial(ctx context.Context) (some bool) {
+// redial contacts failed members in case they have recovered, and reports whether there are any. Each side of
+// a partition makes about one attempt per lost member, spread over its live members. So the smaller side does
+// most of the work, and a cluster of fifty does not flood the address of one failed member.
+func (j *joiner) redial(ctx context.Context) (anyFailed bool) {
 	var lost []string
 	living := 0
 	for _, m := range j.c.Members() {
@@ -123,8 +120,8 @@ func (j *joiner) redial(ctx context.Context) (some bool) {
 		return len(lost) > 0
 	}
 	rand.Shuffle(len(lost), func(a, b int) { lost[a], lost[b] = lost[b], lost[a] })
-	for _, addr := range lost[:min(len(lost), redialsAtOnce)] {
-		// That it fails is expected, so it is no line in the log.
+	for _, addr := range lost[:min(len(lost), maxRedials)] {
+		// Failure is expected, so it is not logged.
 		before := j.c.list.NumMembers()
 		if _, err := j.c.list.Join([]string{addr}); err == nil {
 			j.joined(ctx, addr, before)
@@ -134,37 +131,37 @@ func (j *joiner) redial(ctx context.Context) (some bool) {
 	return true
 }
 
-// vary returns a time that is a little longer or shorter, so that nodes do not fall into step.
-func vary(d time.Duration) time.Duration {
+// withJitter varies d randomly, so that nodes do not retry in step.
+func withJitter(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * (1 - jitter + 2*jitter*rand.Float64()))
 }
 
-// round contacts all seeds once that are not members that live.
-func (j *joiner) round(ctx context.Context) {
+// contactSeeds contacts every seed that is not a live member once.
+func (j *joiner) contactSeeds(ctx context.Context) {
 	now := time.Now()
-	there, left := make(map[string]bool), make(map[string]bool)
+	live, left := make(map[string]bool), make(map[string]bool)
 	for _, m := range j.c.view.members() {
-		there[m.Gossip] = there[m.Gossip] || m.Lives()
+		live[m.Gossip] = live[m.Gossip] || m.Lives()
 		left[m.Gossip] = left[m.Gossip] || m.Liveness == Left
 	}
 	for addr := range left {
-		if !there[addr] {
-			j.seeds.unhint(addr) // it has said goodbye
+		if !live[addr] {
+			j.seeds.removeHint(addr) // no live member has this address
 		}
 	}
 	list, errs := j.seeds.addresses(ctx, now)
 	for name, err := range errs {
 		j.failed(name, fmt.Errorf("cannot resolve it: %w", err))
 	}
-	alone := j.c.alone()
+	alone := j.c.isAlone()
 	list = slices.DeleteFunc(list, func(addr string) bool {
-		return there[addr] || j.c.transport.isOwn(addr) || j.c.transport.isForeign(addr, now) || !alone && now.Before(j.aliases[addr])
+		return live[addr] || j.c.transport.isOwn(addr) || j.c.transport.isForeign(addr, now) || !alone && now.Before(j.aliases[addr])
 	})
 	maps.DeleteFunc(j.aliases, func(_ string, until time.Time) bool { return now.After(until) })
 	if len(list) == 0 {
 		if len(errs) == 0 {
-			// The seeds are this node itself, or have compared notes with it before it could do so with them.
-			j.settled()
+			// Each seed is this node itself, or has already started a sync from its side.
+			j.markContacted()
 		}
 		return
 	}
@@ -180,13 +177,13 @@ func (j *joiner) isMember(addr string) bool {
 	return slices.ContainsFunc(j.c.view.members(), func(m Member) bool { return m.Gossip == addr })
 }
 
-// contact compares notes with whoever is at these addresses, and returns why that has failed, nil for
-// those where it has not. An address of this node's own counts as failed.
+// contact syncs with each address in list and returns the errors by address, nil for a success. This node's
+// own address counts as a failure.
 func (j *joiner) contact(ctx context.Context, list []string) map[string]error {
 	var mu sync.Mutex
 	done := make(map[string]error)
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, contactsAtOnce)
+	slots := make(chan struct{}, maxConcurrentJoins)
 	for _, addr := range list {
 		select {
 		case slots <- struct{}{}:
@@ -195,7 +192,7 @@ func (j *joiner) contact(ctx context.Context, list []string) map[string]error {
 		}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			err := j.exchange(ctx, addr)
+			err := j.syncWith(ctx, addr)
 			mu.Lock()
 			done[addr] = err
 			mu.Unlock()
@@ -205,14 +202,14 @@ func (j *joiner) contact(ctx context.Context, list []string) map[string]error {
 	return done
 }
 
-// JoinsItself reports whether all seeds that somebody has named turned out to be this server.
-func (c *Cluster) JoinsItself() bool { return c.joiner.seeds.areAll(c.transport.isOwn) }
+// JoinsItself reports whether all configured seeds lead to this server.
+func (c *Cluster) JoinsItself() bool { return c.joiner.seeds.allResolved(c.transport.isOwn) }
 
-// errSelf is why an address is not worth contacting.
+// errSelf reports that a seed leads to this server.
 var errSelf = errors.New("it is the address of this server itself")
 
-// exchange compares notes with whoever is at addr: an exact exchange of all that both know.
-func (j *joiner) exchange(ctx context.Context, addr string) error {
+// syncWith exchanges full member lists with the server at addr.
+func (j *joiner) syncWith(ctx context.Context, addr string) error {
 	before := j.c.list.NumMembers()
 	_, err := j.c.list.Join([]string{addr})
 	switch {
@@ -226,19 +223,19 @@ func (j *joiner) exchange(ctx context.Context, addr string) error {
 		return errSelf
 	}
 	j.mu.Lock()
-	j.last = ""
+	j.lastError = ""
 	j.mu.Unlock()
 	j.joined(ctx, addr, before)
 	return nil
 }
 
-// joined notes that notes were compared with addr, before which so many members were known to live.
+// joined records a successful sync with addr. before is the number of live members before the sync.
 func (j *joiner) joined(ctx context.Context, addr string, before int) {
-	j.c.settle(ctx)
-	j.settled()
+	j.c.waitForView(ctx)
+	j.markContacted()
 	if now := j.c.list.NumMembers(); now > before {
 		level := slog.LevelDebug
-		if before == 1 { // it knew nobody but itself
+		if before == 1 { // the node was alone
 			level = slog.LevelInfo
 		}
 		j.c.o.Logger.Log(ctx, level, "Joined members", "via", addr, "members", now)
@@ -249,52 +246,52 @@ func (j *joiner) joined(ctx context.Context, addr string, before int) {
 	}
 }
 
-// settled notes that the node need not wait for seeds any more to learn who is there.
-func (j *joiner) settled() {
+// markContacted records that the node no longer needs to wait for its seeds.
+func (j *joiner) markContacted() {
 	if !j.contacted.Swap(true) {
 		j.c.view.signal()
 	}
 }
 
-// oneLine returns what an error of memberlist says, without its decoration.
+// oneLine returns the text of a memberlist error on one line, without the multi-error prefix.
 func oneLine(err error) string {
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	return strings.TrimPrefix(text, "1 error occurred: * ")
 }
 
-// failed notes that a seed could not be contacted.
+// failed records and logs an error from contacting a seed.
 func (j *joiner) failed(seed string, err error) {
 	j.mu.Lock()
-	j.last = seed + ": " + err.Error()
+	j.lastError = seed + ": " + err.Error()
 	j.mu.Unlock()
 	_, notAddr := netip.ParseAddrPort(seed)
-	if j.c.transport.isForeign(seed, time.Now()) || notAddr == nil && !j.seeds.isNamed(seed) {
-		// A route may lead there all the same, or there may be nobody any more.
+	if j.c.transport.isForeign(seed, time.Now()) || notAddr == nil && !j.seeds.isConfigured(seed) {
+		// The server may still accept a route, or the hint may be out of date.
 		j.c.o.Logger.Debug("No gossip with "+seed, "error", err)
 		return
 	}
 	if j.wasMember(seed) && isUnreachable(err) {
-		return // what logs the members has told why
+		return // the caller of this package logs that the member is gone
 	}
 	if held, ok := j.c.limit.allow("join "+seed, time.Now()); ok {
 		j.c.o.Logger.Warn("Cannot join "+seed+", trying again", "error", err, repeated(held))
 	}
 }
 
-// wasMember reports whether a member had that address which does not live.
+// wasMember reports whether addr belongs to a member that has failed or left.
 func (j *joiner) wasMember(addr string) bool {
 	return slices.ContainsFunc(j.c.view.members(), func(m Member) bool { return m.Gossip == addr && !m.Lives() })
 }
 
-// isUnreachable reports whether nobody has answered, rather than refused to talk. The library keeps only the text of
-// an error.
+// isUnreachable reports whether err is a dial error or a timeout rather than a refusal by the peer. It
+// matches text, because memberlist does not wrap errors.
 func isUnreachable(err error) bool {
 	return strings.Contains(err.Error(), "dial tcp") || strings.Contains(err.Error(), "i/o timeout")
 }
 
-// resyncAll compares notes again with members that a seed was just joined through. News of a join run out
-// of retransmissions before a newcomer, who knows few, has heard of everybody; without this it may take
-// until the next regular comparison.
+// resyncAll repeats the full sync a few times after each join. Join messages run out of retransmissions
+// before a new node has learned of all members. Without the resync, its list could stay incomplete until the
+// next periodic sync.
 func (j *joiner) resyncAll(ctx context.Context) {
 	for {
 		var addr string
@@ -308,15 +305,15 @@ func (j *joiner) resyncAll(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(vary(time.Until(began.Add(after)))):
+			case <-time.After(withJitter(time.Until(began.Add(after)))):
 			}
 			if i < 2 && j.isMember(addr) {
 				_, _ = j.c.list.Join([]string{addr})
 			} else {
-				j.c.compareWithSome(2)
+				j.c.syncWithRandom(2)
 			}
 		}
-		for len(j.resync) > 0 { // these have been served as well
+		for len(j.resync) > 0 { // the syncs above covered these requests too
 			<-j.resync
 		}
 	}

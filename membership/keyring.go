@@ -17,24 +17,23 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// mostKeys bounds a ring: each key that a packet was not sealed with costs an attempt to open it.
-const mostKeys = 8
+// maxKeys limits the size of a ring, because each key can cost one decryption attempt per packet.
+const maxKeys = 8
 
-// ErrPlaintext is what the operations of a keyring return while gossip is not sealed.
+// ErrPlaintext is returned by keyring operations when gossip is unencrypted.
 var ErrPlaintext = errors.New("gossip is not encrypted: no server was started with a gossip key")
 
-// ring is a set of keys at some time. Of two rings, that of the higher generation counts, which is the
-// time when somebody has made it; so it does not matter how often, in which order or by whom a member is
-// told of a ring, and a member that was away catches up.
+// ring is one version of the key set. Its generation is its creation time, and the higher generation wins. So
+// members can receive rings repeatedly, in any order and from any sender, and can catch up after an outage.
 type ring struct {
-	Generation int64 // milliseconds since 1970; 0 is what a node was started with
+	Generation int64 // Unix time in milliseconds; 0 for the initial keys
 	Keys       [][]byte
-	Primary    int // index in Keys of the one that seals
+	Primary    int // index in Keys of the key that encrypts
 }
 
 func (r *ring) primary() []byte { return r.Keys[r.Primary] }
 
-// find returns the index of the key with that fingerprint or the beginning of it, -1 if there is none.
+// find returns the index of the only key whose fingerprint has the given prefix, or -1 and an error.
 func (r *ring) find(fingerprint string) (int, error) {
 	found := -1
 	for i, key := range r.Keys {
@@ -51,38 +50,38 @@ func (r *ring) find(fingerprint string) (int, error) {
 	return found, nil
 }
 
-// Fingerprint names a key without telling it.
+// Fingerprint identifies a key without revealing it.
 func Fingerprint(key []byte) string {
 	sum := sha256.Sum256(append([]byte("shoal gossip key "), key...))
 	return hex.EncodeToString(sum[:8])
 }
 
-// KeyInfo is a key of the cluster.
+// KeyInfo describes one gossip key.
 type KeyInfo struct {
 	Fingerprint string
 	Holders     []string // IDs of members that have it
-	Primary     []string // IDs of members that seal with it
+	Primary     []string // IDs of members that encrypt with it
 }
 
-// KeyList is which member has which keys.
+// KeyList describes the keys of all members.
 type KeyList struct {
 	Keys   []KeyInfo        // ordered by fingerprint
-	Silent map[string]error // members that were not reached, by ID, and why
+	Silent map[string]error // errors of the members that did not respond, by ID
 }
 
-// Keyring changes the keys of the whole cluster: install a new one everywhere, use it to seal, and when no
-// member needs the old one, remove it. Each step is done by telling every member directly over a stream,
-// which it confirms, so the outcome is known for each. Who was not there is told when it is back.
+// Keyring rotates the gossip keys of the whole cluster: Install a new key, Use it, and Remove the old key.
+// Each step is sent to every member over a stream and confirmed, so the outcome is known for each member. An
+// unreachable member is updated when it returns.
 type Keyring struct {
 	c    *Cluster
-	keys *memberlist.Keyring // nil if gossip is not sealed
+	keys *memberlist.Keyring // nil if gossip is unencrypted
 	gen  atomic.Int64        // generation of the ring
 
-	op sync.Mutex // held during an operation on the whole cluster
+	opMu sync.Mutex // serializes cluster-wide operations
 
-	keep sync.Mutex // held while the keys are stored
+	saveMu sync.Mutex // serializes calls to Options.KeepKeys
 
-	mu   sync.Mutex // guards the rest; held for no call but those into keys
+	mu   sync.Mutex // guards ring; only methods of keys are called while it is held
 	ring ring
 }
 
@@ -96,15 +95,15 @@ func newKeyring(keys [][]byte) (*Keyring, error) {
 			k.ring.Keys = append(k.ring.Keys, bytes.Clone(key))
 		}
 	}
-	if len(k.ring.Keys) > mostKeys {
-		return nil, fmt.Errorf("there are %d gossip keys, %d are possible", len(k.ring.Keys), mostKeys)
+	if len(k.ring.Keys) > maxKeys {
+		return nil, fmt.Errorf("there are %d gossip keys, the limit is %d", len(k.ring.Keys), maxKeys)
 	}
 	var err error
 	k.keys, err = memberlist.NewKeyring(k.ring.Keys, k.ring.primary())
 	return k, err
 }
 
-// current returns the ring.
+// current returns a copy of the ring.
 func (k *Keyring) current() ring {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -113,10 +112,10 @@ func (k *Keyring) current() ring {
 	return r
 }
 
-// adopt makes r the ring if it is newer. It reports whether it was.
+// adopt replaces the ring with r if r is newer, and reports whether it did.
 func (k *Keyring) adopt(r ring) (changed bool, err error) {
-	if len(r.Keys) == 0 || len(r.Keys) > mostKeys || r.Primary < 0 || r.Primary >= len(r.Keys) {
-		return false, errors.New("the ring makes no sense")
+	if len(r.Keys) == 0 || len(r.Keys) > maxKeys || r.Primary < 0 || r.Primary >= len(r.Keys) {
+		return false, errors.New("the keyring is invalid")
 	}
 	for _, key := range r.Keys {
 		if err := memberlist.ValidateKey(key); err != nil {
@@ -131,8 +130,8 @@ func (k *Keyring) adopt(r ring) (changed bool, err error) {
 	return true, k.set(r)
 }
 
-// Replace has this node alone use other keys, the first to seal. It is for keys that every member makes by itself, from
-// the password of the cluster, say.
+// Replace sets the keys of this node only. The first key is the primary key. It is meant for keys that each
+// member derives locally, for example from the cluster password.
 func (k *Keyring) Replace(keys [][]byte) error {
 	if k.keys == nil {
 		return ErrPlaintext
@@ -142,9 +141,9 @@ func (k *Keyring) Replace(keys [][]byte) error {
 	return k.set(ring{Generation: k.ring.Generation, Keys: slices.Clone(keys)})
 }
 
-// set makes r the ring. The caller holds mu.
+// set replaces the ring with r. The caller holds mu.
 func (k *Keyring) set(r ring) error {
-	// First what can be understood grows, then what is said changes, and last it shrinks.
+	// Add the new keys, switch the primary key, then remove the old keys, so that decryption never has a gap.
 	for _, key := range r.Keys {
 		if err := k.keys.AddKey(key); err != nil {
 			return err
@@ -165,7 +164,7 @@ func (k *Keyring) set(r ring) error {
 	return nil
 }
 
-// next returns the ring as it would be after change, with a generation of its own.
+// next returns a copy of the ring with change applied and a new generation.
 func (k *Keyring) next(change func(*ring) error) (ring, error) {
 	r := k.current()
 	if err := change(&r); err != nil {
@@ -175,7 +174,7 @@ func (k *Keyring) next(change func(*ring) error) (ring, error) {
 	return r, nil
 }
 
-// Keys returns the keys of this node, the one that seals first, for whoever wants to keep them.
+// Keys returns the keys of this node, the primary key first.
 func (k *Keyring) Keys() [][]byte {
 	r := k.current()
 	if len(r.Keys) == 0 {
@@ -237,17 +236,17 @@ func fingerprints(r *ring) []string {
 	return list
 }
 
-// Install gives all members a key that they are to understand. The error says who could not be told; they
-// are when they are back, so the key stays installed.
+// Install adds a key for decryption on all members. An error lists the members that were not reached. The key
+// stays installed, and they receive it when they return.
 func (k *Keyring) Install(ctx context.Context, key []byte) error {
 	if err := memberlist.ValidateKey(key); err != nil {
-		return fmt.Errorf("the key is %d bytes long; 16, 24 and 32 are possible", len(key))
+		return fmt.Errorf("the key is %d bytes long; it must be 16, 24 or 32", len(key))
 	}
 	return k.change(ctx, func(r *ring) error {
 		switch {
 		case slices.ContainsFunc(r.Keys, func(o []byte) bool { return bytes.Equal(o, key) }):
-			return nil // told again, for those that have missed it
-		case len(r.Keys) >= mostKeys:
+			return nil // send the ring again, for members that missed it
+		case len(r.Keys) >= maxKeys:
 			return fmt.Errorf("there are %d keys already, remove one", len(r.Keys))
 		}
 		r.Keys = append(r.Keys, bytes.Clone(key))
@@ -255,21 +254,21 @@ func (k *Keyring) Install(ctx context.Context, key []byte) error {
 	})
 }
 
-// Use has all members seal with the key of that fingerprint, or of one that begins so. It refuses while a
-// member that lives has not confirmed that it has the key.
+// Use selects the primary key on all members by its fingerprint or a prefix of it. It fails unless every live
+// member confirms that it has the key.
 func (k *Keyring) Use(ctx context.Context, fingerprint string) error {
-	return k.changeIf(ctx, false, func(r *ring) error {
+	return k.changeConfirmed(ctx, false, func(r *ring) error {
 		i, err := r.find(fingerprint)
 		r.Primary = i
 		return err
 	})
 }
 
-// Remove has all members forget the key of that fingerprint, or of one that begins so. It refuses while a
-// known member, be it one that has failed, has not confirmed the key that is used instead: it could not
-// come back. [Cluster.Forget] is for one that will not.
+// Remove deletes a key on all members by its fingerprint or a prefix of it. It fails unless every live or
+// failed member confirms the current primary key, because a member without that key could not rejoin. Use
+// [Cluster.Forget] for a member that will not return.
 func (k *Keyring) Remove(ctx context.Context, fingerprint string) error {
-	return k.changeIf(ctx, true, func(r *ring) error {
+	return k.changeConfirmed(ctx, true, func(r *ring) error {
 		i, err := r.find(fingerprint)
 		if err != nil {
 			return err
@@ -285,8 +284,8 @@ func (k *Keyring) Remove(ctx context.Context, fingerprint string) error {
 	})
 }
 
-// Become has all members have these keys and seal with the first, step by step: nothing is removed or used
-// that a member could not follow. It does nothing if this node has just them.
+// Become rotates the cluster to exactly these keys, with the first as the primary key. It calls Install, Use
+// and Remove, so no member is locked out. It does nothing if this node already has exactly these keys.
 func (k *Keyring) Become(ctx context.Context, keys [][]byte) error {
 	if len(keys) == 0 || slices.EqualFunc(keys, k.Keys(), bytes.Equal) {
 		return nil
@@ -313,18 +312,18 @@ func (k *Keyring) Become(ctx context.Context, keys [][]byte) error {
 	return nil
 }
 
-// changeIf changes the ring once all members have confirmed the one that there is.
-func (k *Keyring) changeIf(ctx context.Context, failedToo bool, change func(*ring) error) error {
+// changeConfirmed changes the ring after all members have confirmed the current ring.
+func (k *Keyring) changeConfirmed(ctx context.Context, failedToo bool, change func(*ring) error) error {
 	if k.keys == nil {
 		return ErrPlaintext
 	}
-	k.op.Lock()
-	defer k.op.Unlock()
+	k.opMu.Lock()
+	defer k.opMu.Unlock()
 	if _, err := k.next(change); err != nil {
 		return err
 	}
 	if k.gen.Load() == 0 {
-		// What members were started with may differ, so make it something that can be confirmed.
+		// The members' initial keys may differ. Give the ring a generation, so that they can confirm it.
 		same, err := k.next(func(*ring) error { return nil })
 		if err == nil {
 			_, err = k.adopt(same)
@@ -335,24 +334,24 @@ func (k *Keyring) changeIf(ctx context.Context, failedToo bool, change func(*rin
 		k.publish()
 	}
 	if err := k.confirm(ctx, k.current(), k.others(failedToo)); err != nil {
-		return fmt.Errorf("refused, since not every member has confirmed the keys that it is to have: %w", err)
+		return fmt.Errorf("refused, because not every member has confirmed the current keys: %w", err)
 	}
 	return k.apply(ctx, change)
 }
 
-// change changes the ring, here and everywhere.
+// change changes the ring on all members.
 func (k *Keyring) change(ctx context.Context, change func(*ring) error) error {
 	if k.keys == nil {
 		return ErrPlaintext
 	}
-	k.op.Lock()
-	defer k.op.Unlock()
+	k.opMu.Lock()
+	defer k.opMu.Unlock()
 	return k.apply(ctx, change)
 }
 
-// apply changes the ring, here and everywhere. The caller holds op.
+// apply changes the ring on all members. The caller holds opMu.
 func (k *Keyring) apply(ctx context.Context, change func(*ring) error) error {
-	if err := k.c.usable(); err != nil {
+	if err := k.c.checkRunning(); err != nil {
 		return err
 	}
 	r, err := k.next(change)
@@ -369,20 +368,20 @@ func (k *Keyring) apply(ctx context.Context, change func(*ring) error) error {
 	return nil
 }
 
-// publish has the others see which ring this node has, and keeps it for the next start.
+// publish saves the keys for the next start and gossips the ring's generation.
 func (k *Keyring) publish() {
 	if k.c.o.KeepKeys != nil {
-		k.keep.Lock()
+		k.saveMu.Lock()
 		err := k.c.o.KeepKeys(k.Keys())
-		k.keep.Unlock()
+		k.saveMu.Unlock()
 		if err != nil {
-			k.c.o.Logger.Error("Cannot keep the gossip keys, put them where the next start finds them", "error", err)
+			k.c.o.Logger.Error("Cannot save the gossip keys; configure them before the next start", "error", err)
 		}
 	}
 	_ = k.c.setTags(map[string]string{tagRing: strconv.FormatInt(k.gen.Load(), 36)})
 }
 
-// others returns the members that live, and if wanted those that have failed and may come back.
+// others returns the other live members, and the failed members too if failedToo is set.
 func (k *Keyring) others(failedToo bool) []Member {
 	var list []Member
 	for _, m := range k.c.Members() {
@@ -393,7 +392,7 @@ func (k *Keyring) others(failedToo bool) []Member {
 	return list
 }
 
-// confirm tells members a ring, and returns who has not confirmed that he has it or a newer one.
+// confirm sends r to members. The error lists each member that did not confirm r or a newer ring.
 func (k *Keyring) confirm(ctx context.Context, r ring, members []Member) error {
 	var errs []error
 	replies := k.c.offerAll(ctx, members, offer{Ring: &r})
@@ -409,8 +408,8 @@ func (k *Keyring) confirm(ctx context.Context, r ring, members []Member) error {
 	return errors.Join(errs...)
 }
 
-// catchUp tells the ring to members that have an older one. Of those that have it, the one with the lowest
-// ID does that.
+// catchUp sends the ring to members that have an older one. Only the up-to-date member with the lowest ID
+// does so.
 func (k *Keyring) catchUp(ctx context.Context, tried map[string]time.Time, now time.Time) {
 	gen := k.gen.Load()
 	if gen == 0 {
@@ -422,7 +421,7 @@ func (k *Keyring) catchUp(ctx context.Context, tried map[string]time.Time, now t
 		case m.Self, m.Liveness == Left:
 		case g > gen, g == gen && m.Lives() && m.ID < k.c.o.ID:
 			return
-		case g < gen && now.Sub(tried[m.ID]) >= offerEvery:
+		case g < gen && now.Sub(tried[m.ID]) >= offerRetryInterval:
 			tried[m.ID] = now
 			behind = append(behind, m)
 		}
@@ -430,13 +429,13 @@ func (k *Keyring) catchUp(ctx context.Context, tried map[string]time.Time, now t
 	if len(behind) == 0 {
 		return
 	}
-	if len(tried) > mostMembers {
+	if len(tried) > maxMembers {
 		clear(tried)
 	}
 	r := k.current()
 	for id, a := range k.c.offerAll(ctx, behind, offer{Ring: &r}) {
 		if a.err == nil && a.changed {
-			k.c.o.Logger.Info("Gave a member the gossip keys that it had missed", "id", id)
+			k.c.o.Logger.Info("Sent a member the gossip keys that it had missed", "id", id)
 		}
 	}
 }

@@ -12,33 +12,33 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// goodbyeEvery is the time between two pings that carry the goodbye.
-const goodbyeEvery = 2 * time.Millisecond
+// leavePingInterval is the interval between the pings that carry the leave messages.
+const leavePingInterval = 2 * time.Millisecond
 
-// Leave says goodbye, and stays for a moment to answer those who have not heard of it yet, half a second
-// with most profiles. told are the IDs of members who need no answer: they know it from elsewhere, and note it by
-// [Cluster.Leaves]. When no other member is left that does not leave as well, it returns at once; when
-// the others do not answer, it takes no longer than that and twice the time that the profile gives to
-// broadcasts. The node is no member any more then; Close is still needed. The file of peers stays, since a
-// server that is started again is to find its cluster.
-func (c *Cluster) Leave(ctx context.Context, told ...string) error {
+// Leave announces that this node leaves the cluster. It then keeps responding briefly (half a second with the
+// LAN profile) for members that have not received the announcement yet. notified lists the IDs of members
+// that were informed outside gossip and call [Cluster.Leaves]. Leave does not wait for them, or for members
+// that are leaving too. Unresponsive members add at most twice the profile's broadcast timeout.
+//
+// The caller must still call Close. The peers file is kept, so that a restarted server finds its cluster.
+func (c *Cluster) Leave(ctx context.Context, notified ...string) error {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
 		return errClosed
 	}
-	first := !c.gone
-	c.gone = true
+	first := !c.left
+	c.left = true
 	done := make(chan error, 1)
 	c.wg.Go(func() {
-		c.leave.Lock()
-		defer c.leave.Unlock()
+		c.leaveMu.Lock()
+		defer c.leaveMu.Unlock()
 		if !first || c.serf.State() != serf.SerfAlive {
 			done <- nil
 			return
 		}
 		c.savePeers(time.Now(), true)
-		done <- c.sayGoodbye(told)
+		done <- c.announceLeave(notified)
 	})
 	c.mu.Unlock()
 	select {
@@ -49,34 +49,34 @@ func (c *Cluster) Leave(ctx context.Context, told ...string) error {
 	}
 }
 
-// Leaves notes that a member has told this node, other than by gossip, that it is about to leave: if it does not
-// answer any more, it has left.
-func (c *Cluster) Leaves(id string) { c.view.leaves(time.Now(), id) }
+// Leaves records that a member has announced its leave outside gossip. When it stops responding, it counts as
+// left rather than failed.
+func (c *Cluster) Leaves(id string) { c.view.markLeaving(time.Now(), id) }
 
-// sayGoodbye tells the others, and stays as long as that is of use to a member that has not been told.
-func (c *Cluster) sayGoodbye(told []string) error {
+// announceLeave broadcasts the leave messages, and then waits briefly if a member outside notified remains.
+func (c *Cluster) announceLeave(notified []string) error {
 	sent := make(chan struct{})
-	var carrying sync.WaitGroup
-	carrying.Go(func() { c.carryGoodbye(sent) })
+	var pinger sync.WaitGroup
+	pinger.Go(func() { c.pingWhileLeaving(sent) })
 	err := c.serf.Leave()
 	close(sent)
-	for began := time.Now(); time.Since(began) < c.timing.leavePropagate && c.isMissed(told); {
-		time.Sleep(goodbyeEvery)
+	for began := time.Now(); time.Since(began) < c.timing.leavePropagate && c.hasUnnotified(notified); {
+		time.Sleep(leavePingInterval)
 	}
-	carrying.Wait()
+	pinger.Wait()
 	return err
 }
 
-// carryGoodbye pings members until sent is closed. The library waits until the goodbye has been sent as
-// often as news are, which takes several intervals of gossip, and for ever if nobody is left to send it to.
-// Every ping carries news, one of this node itself as well.
-func (c *Cluster) carryGoodbye(sent <-chan struct{}) {
-	ticker := time.NewTicker(goodbyeEvery)
+// pingWhileLeaving pings members until sent is closed. serf waits for all retransmissions of the leave
+// messages. That takes several gossip intervals, and never finishes if no member remains. Pings speed it up,
+// because every ping carries queued messages, even a ping to this node itself.
+func (c *Cluster) pingWhileLeaving(sent <-chan struct{}) {
+	ticker := time.NewTicker(leavePingInterval)
 	defer ticker.Stop()
 	var pings sync.WaitGroup
 	defer pings.Wait()
 	for {
-		for _, m := range c.listeners() {
+		for _, m := range c.pingTargets() {
 			if addr, err := netip.ParseAddrPort(m.Gossip); err == nil {
 				pings.Go(func() { _, _ = c.list.Ping(m.ID, net.UDPAddrFromAddrPort(addr)) })
 			}
@@ -89,28 +89,28 @@ func (c *Cluster) carryGoodbye(sent <-chan struct{}) {
 	}
 }
 
-// listeners returns some members that live, chosen at random, or this one if there is no other.
-func (c *Cluster) listeners() (some []Member) {
+// pingTargets returns a few random live members, or this node if there are no others.
+func (c *Cluster) pingTargets() (targets []Member) {
 	all := c.view.members()
 	var self []Member
 	for _, i := range rand.Perm(len(all)) {
 		switch m := all[i]; {
 		case m.Self:
 			self = append(self, m)
-		case m.Lives() && len(some) < c.timing.gossipNodes:
-			some = append(some, m)
+		case m.Lives() && len(targets) < c.timing.gossipNodes:
+			targets = append(targets, m)
 		}
 	}
-	if len(some) == 0 {
+	if len(targets) == 0 {
 		return self
 	}
-	return some
+	return targets
 }
 
-// isMissed reports whether there is another member that goes on to live, and is not told.
-func (c *Cluster) isMissed(told []string) bool {
+// hasUnnotified reports whether another member is alive, is not leaving, and is not in notified.
+func (c *Cluster) hasUnnotified(notified []string) bool {
 	for _, m := range c.serf.Members() {
-		if m.Status == serf.StatusAlive && m.Name != c.o.ID && !slices.Contains(told, m.Name) {
+		if m.Status == serf.StatusAlive && m.Name != c.o.ID && !slices.Contains(notified, m.Name) {
 			return true
 		}
 	}

@@ -10,21 +10,20 @@ import (
 	"time"
 )
 
-// libraryLog turns the lines that memberlist and serf write into records: with a level, on one line, and
-// not the same thing more often than once in a while.
-type libraryLog struct {
-	log     *slog.Logger
-	limit   *limiter
-	refused atomic.Uint64     // lines about input that made no sense
-	noUDP   func(name string) // a member answers over TCP but not over UDP
-	missed  func(name string) // a member has not answered a probe in any way
+// logAdapter converts the log output of memberlist and serf into rate-limited, single-line slog records.
+type logAdapter struct {
+	log         *slog.Logger
+	limit       *limiter
+	refused     atomic.Uint64     // number of lines about invalid input
+	noUDP       func(name string) // called when a member responds over TCP but not over UDP
+	probeFailed func(name string) // called when a probe of a member has failed on all paths
 }
 
-// logger returns what the libraries write to.
-func (l *libraryLog) logger() *log.Logger { return log.New(l, "", 0) }
+// logger returns the logger for memberlist and serf.
+func (l *logAdapter) logger() *log.Logger { return log.New(l, "", 0) }
 
-// nonsense is what lines about input contain that no member has sent, or one that has another key.
-var nonsense = []string{
+// invalidInputTexts identify lines about input that is malformed or encrypted with an unknown key.
+var invalidInputTexts = []string{
 	"Decrypt packet failed", "Decrypt message failed", "discarding packet", "discarding stream", "cannot decode label", "label header",
 	"not supported", "Failed to decode", "Error decoding", "invalid checksum", "truncated", "failed to receive",
 	"Received invalid msgType", "received invalid msgType", "Failed to read remote state", "Failed to decompress",
@@ -32,28 +31,28 @@ var nonsense = []string{
 	"is not present", "decode remote state",
 }
 
-// quiet is what this package says better itself, or what says nothing.
-var quiet = []string{
+// debugTexts identify redundant or unimportant lines, which are logged at debug level.
+var debugTexts = []string{
 	"EventMember",               // the caller sees it in the list of members
-	"Failed push/pull merge",    // admission has said which member and why
-	"ignoring alive message",    // the same
-	"Shutdown without a Leave",  // the caller has asked for it
-	"Binding to public address", // whoever knows the flags warns better
-	"reply for non-running",     // an answer that came late
+	"Failed push/pull merge",    // admission logs the member and the reason
+	"ignoring alive message",    // likewise
+	"Shutdown without a Leave",  // the caller chose to
+	"Binding to public address", // the caller knows the flags and gives a better warning
+	"reply for non-running",     // a late response
 	"query reply ID mismatch",
 	"old query", "old event", "Refuting", "forgoing reconnect", "attempting reconnect",
 	"Push/Pull with", "Marking", "Failed fallback", "Failed UDP ping",
-	"Failed to send",                      // the log tells who does not answer
-	"Got ping for unexpected node",        // which had this address before this one was started
-	"timeout waiting for leave broadcast", // the others have it from their routes
+	"Failed to send",                      // unresponsive members are logged anyway
+	"Got ping for unexpected node",        // meant for the previous server at this address
+	"timeout waiting for leave broadcast", // the peers are notified over their routes
 }
 
-var notAnswered = regexp.MustCompile(`memberlist: Suspect (\S+) has failed, no acks received`)
+var probeFailedLine = regexp.MustCompile(`memberlist: Suspect (\S+) has failed, no acks received`)
 
-var udpBlocked = regexp.MustCompile(`Was able to connect to (\S+) over TCP but UDP probes failed`)
+var udpBlockedLine = regexp.MustCompile(`Was able to connect to (\S+) over TCP but UDP probes failed`)
 
 // Write implements io.Writer for one line.
-func (l *libraryLog) Write(p []byte) (int, error) {
+func (l *logAdapter) Write(p []byte) (int, error) {
 	line := strings.Join(strings.Fields(string(p)), " ")
 	level := slog.LevelInfo
 	if rest, ok := strings.CutPrefix(line, "["); ok {
@@ -63,27 +62,27 @@ func (l *libraryLog) Write(p []byte) (int, error) {
 		case "DEBUG", "TRACE":
 			level = slog.LevelDebug
 		case "WARN", "ERR", "ERROR":
-			// Nothing that goes wrong in gossip is an error of this node: it is tried again.
+			// Gossip retries after every failure, so its errors are only warnings.
 			level = slog.LevelWarn
 		}
 	}
-	if m := udpBlocked.FindStringSubmatch(line); m != nil {
+	if m := udpBlockedLine.FindStringSubmatch(line); m != nil {
 		l.noUDP(m[1])
 		return len(p), nil
 	}
-	if m := notAnswered.FindStringSubmatch(line); m != nil {
-		l.missed(m[1])
+	if m := probeFailedLine.FindStringSubmatch(line); m != nil {
+		l.probeFailed(m[1])
 		level = slog.LevelDebug
 	}
 	if level > slog.LevelDebug {
-		if containsAny(line, nonsense) {
+		if containsAny(line, invalidInputTexts) {
 			l.refused.Add(1)
-			if held, ok := l.limit.allow("nonsense", time.Now()); ok {
-				l.log.Warn("Refused gossip that makes no sense here, or is sealed with another key", "detail", explain(line), repeated(held))
+			if held, ok := l.limit.allow("invalid input", time.Now()); ok {
+				l.log.Warn("Refused gossip that is invalid or encrypted with another key", "detail", explain(line), repeated(held))
 			}
 			return len(p), nil
 		}
-		if containsAny(line, quiet) {
+		if containsAny(line, debugTexts) {
 			level = slog.LevelDebug
 		}
 	}
@@ -96,20 +95,22 @@ func (l *libraryLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lineKind returns what lines have in common that differ in names and numbers only.
+// lineKind returns the rate limiter's key for a line: the first four words, which rarely contain names or
+// numbers.
 func lineKind(line string) string {
 	words := strings.Fields(line)
 	return strings.Join(words[:min(4, len(words))], " ")
 }
 
-// explanations say in our words what memberlist means.
+// explanations maps parts of memberlist's messages to explanations for an operator.
 var explanations = []struct{ theirs, ours string }{
 	{"no installed keys could decrypt", "it uses another gossip key"},
 	{"unacceptable label", "it is gossip of another program"},
 	{"EOF", "the connection was closed without an answer; is it a shoal server?"},
 }
 
-// explain says what a message of memberlist means. It keeps the message, in which the addresses are.
+// explain puts an explanation in front of a memberlist message. It keeps the message, which contains the
+// addresses.
 func explain(text string) string {
 	for _, e := range explanations {
 		if strings.Contains(text, e.theirs) {

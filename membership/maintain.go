@@ -12,24 +12,24 @@ import (
 )
 
 const (
-	// tick is how often the node looks after what nobody tells it of.
+	// tick is the interval of the maintenance loop.
 	tick = time.Second
-	// suspectsAtOnce bounds how many suspects are asked in one tick.
-	suspectsAtOnce = 16
-	// measureEvery is how often estimated round trips are brought up to date.
-	measureEvery = 5 * time.Second
-	// checkEvery is how often the list of members is compared with the library's, and checkTime how long
-	// the library may take to tell: it is stuck if it takes longer.
-	checkEvery, checkTime = 30 * time.Second, 2 * time.Second
-	// checkAgain is how long a difference must last. News are on their way for microseconds, and for longer
-	// on a busy machine.
-	checkAgain = time.Second
-	// supersededTime is how long a member is remembered that has failed and whose place another one has
-	// taken: long enough that news of it have died down.
-	supersededTime = 10 * time.Second
+	// maxSuspectPings limits the number of suspects that are pinged in one tick.
+	maxSuspectPings = 16
+	// rttInterval is the interval between updates of the round-trip estimates.
+	rttInterval = 5 * time.Second
+	// reconcileInterval is the interval between comparisons of the view with serf's member list. serf counts
+	// as stuck if it does not return the list within stuckTimeout.
+	reconcileInterval, stuckTimeout = 30 * time.Second, 2 * time.Second
+	// repairDelay is how long a difference must last before it is repaired. An event is normally in flight
+	// for microseconds, but longer on a busy machine.
+	repairDelay = time.Second
+	// supersededTTL is how long a failed member is kept after a newer member has replaced it. That is long
+	// enough for gossip about it to end.
+	supersededTTL = 10 * time.Second
 )
 
-// maintain does, until ctx ends, what has to be done now and then.
+// maintain runs the periodic tasks until ctx ends.
 func (c *Cluster) maintain(ctx context.Context) {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -44,13 +44,13 @@ func (c *Cluster) maintain(ctx context.Context) {
 		case <-ticker.C:
 		}
 		now := time.Now()
-		c.tellLate(now)
-		c.askSuspects(ctx, now)
-		if n := c.view.expire(now, c.timing.longestSuspicion(len(c.view.members()))); n > 0 {
+		c.flushTags(now)
+		c.pingSuspects(ctx, now)
+		if n := c.view.expire(now, c.timing.maxSuspicion(len(c.view.members()))); n > 0 {
 			c.drift.Add(uint64(n))
 		}
-		if now.Sub(measured) >= measureEvery {
-			c.view.measure(func(id string) time.Duration {
+		if now.Sub(measured) >= rttInterval {
+			c.view.updateRTTs(func(id string) time.Duration {
 				d, _ := c.RTT(c.o.ID, id)
 				return d
 			})
@@ -58,38 +58,38 @@ func (c *Cluster) maintain(ctx context.Context) {
 		}
 		c.keyring.catchUp(ctx, offered, now)
 		c.savePeers(now, false)
-		if n := len(c.view.members()); now.Sub(checked) >= checkEvery || n != count {
-			c.compare(ctx)
+		if n := len(c.view.members()); now.Sub(checked) >= reconcileInterval || n != count {
+			c.reconcile(ctx)
 			checked, count = time.Now(), n
 		}
 	}
 }
 
-// askSuspects asks members whether they live that have been suspects for a while. That they have denied it
-// can have gone unseen, see journal; and whoever answers is one to send messages to, whatever others say. So are members
-// asked that only this node takes for dead.
-func (c *Cluster) askSuspects(ctx context.Context, now time.Time) {
+// pingSuspects pings members that have been suspects for a while, and members that only this node considers
+// dead. The inspector can miss a refutation, and a member that responds should get messages regardless of
+// what other members report.
+func (c *Cluster) pingSuspects(ctx context.Context, now time.Time) {
 	asked := 0
 	for _, m := range c.Members() {
-		if m.Liveness != Suspect && !m.found || now.Sub(m.Since) < tick/2 || asked == suspectsAtOnce {
+		if m.Liveness != Suspect && !m.locallyDead || now.Sub(m.Since) < tick/2 || asked == maxSuspectPings {
 			continue
 		}
 		asked++
-		c.goes(func(context.Context) {
+		c.spawn(func(context.Context) {
 			if _, err := c.Ping(ctx, m.ID); err == nil {
-				c.view.answers(time.Now(), m.ID)
+				c.view.responded(time.Now(), m.ID)
 			}
 		})
 	}
 }
 
-// compare compares the list of members with the library's, and repairs it if they differ for a while. The
-// events that it is made of cannot be lost as far as is known; this is for what is not known.
-func (c *Cluster) compare(ctx context.Context) {
-	// What differs may be on its way, or was when the library was asked: whatever has an event from here on
-	// until the time is over is left alone.
-	noted := c.view.revisions()
-	theirs, ok := c.ask(ctx)
+// reconcile compares the view with serf's member list and repairs lasting differences. It is a safety net:
+// there is no known way to lose an event.
+func (c *Cluster) reconcile(ctx context.Context) {
+	// A difference may be an event in flight. So a member is not repaired if an event for it arrives between
+	// now and the end of repairDelay.
+	revisions := c.view.revisions()
+	theirs, ok := c.serfMembers(ctx)
 	if !ok {
 		return
 	}
@@ -100,39 +100,39 @@ func (c *Cluster) compare(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
-	case <-time.After(checkAgain):
+	case <-time.After(repairDelay):
 	}
-	if n := c.view.repair(time.Now(), noted, events); n > 0 {
+	if n := c.view.repair(time.Now(), revisions, events); n > 0 {
 		c.drift.Add(uint64(n))
 		c.o.Logger.Warn("The list of members was out of date", "members", n)
 	}
 }
 
-// ask returns the library's members. It notices if the library does not answer any more: the others would
-// go on to see this node alive.
-func (c *Cluster) ask(ctx context.Context) (list []serf.Member, ok bool) {
-	if c.asking.Swap(true) {
-		return nil, false // the last question is still open
+// serfMembers returns serf's member list. It also detects that serf is stuck, which other members cannot:
+// they would still see this node as alive.
+func (c *Cluster) serfMembers(ctx context.Context) (list []serf.Member, ok bool) {
+	if c.listing.Swap(true) {
+		return nil, false // the previous call has not returned
 	}
 	answer := make(chan []serf.Member, 1)
-	// If the library is stuck for good, nothing can end this goroutine; there is one at most.
+	// This goroutine leaks if serf is stuck permanently. There is at most one.
 	go func() {
 		answer <- c.serf.Members()
-		c.asking.Store(false)
+		c.listing.Store(false)
 		c.stuck.Store(false)
 	}()
 	select {
 	case list := <-answer:
 		return list, true
 	case <-ctx.Done():
-	case <-time.After(checkTime):
+	case <-time.After(stuckTimeout):
 		c.stuck.Store(true)
 		c.o.Logger.Error("Gossip is stuck: this server should be restarted")
 	}
 	return nil, false
 }
 
-// differences returns the events that would make the list of members the library's.
+// differences returns the events that would make the view match serf's list.
 func (c *Cluster) differences(theirs []serf.Member) (events []event) {
 	seen := make(map[string]bool)
 	for i := range theirs {
@@ -143,20 +143,20 @@ func (c *Cluster) differences(theirs []serf.Member) (events []event) {
 		k := updated
 		switch sm.Status {
 		case serf.StatusFailed:
-			if !ok || ours.Liveness != Failed && (ours.Liveness != Left || !ours.goodbye) {
+			if !ok || ours.Liveness != Failed && (ours.Liveness != Left || !ours.leaving) {
 				k = failed
 			}
 		case serf.StatusLeft:
 			if !ok || ours.Liveness != Left {
 				k = left
 			}
-		default: // a member that is leaving still lives
-			if !ok || !ours.Lives() && !ours.found {
+		default: // a leaving member is still live
+			if !ok || !ours.Lives() && !ours.locallyDead {
 				k = joined
 			}
 		}
 		m.Liveness, m.Since = ours.Liveness, ours.Since
-		if k != updated || !ours.sameNews(&m) {
+		if k != updated || !ours.equivalent(&m) {
 			events = append(events, event{k, m})
 		}
 	}
@@ -168,7 +168,7 @@ func (c *Cluster) differences(theirs []serf.Member) (events []event) {
 	return events
 }
 
-// Missing returns those of [Cluster.Members] that have failed.
+// Missing returns the failed members of a list from [Cluster.Members].
 func Missing(all []Member) []Member {
 	var list []Member
 	for _, m := range all {
@@ -179,9 +179,9 @@ func Missing(all []Member) []Member {
 	return list
 }
 
-// superseded reports whether another member has taken the place of one that is not there: it has its
-// address or its configured name, and has started later. What has become of the other one since does not count.
-func superseded(m *Member, all []Member) bool {
+// isSuperseded reports whether m has failed or left, and a member that started later has its address or its
+// configured name. The newer member does not have to be live.
+func isSuperseded(m *Member, all []Member) bool {
 	if m.Lives() {
 		return false
 	}
@@ -193,7 +193,7 @@ func superseded(m *Member, all []Member) bool {
 	return false
 }
 
-// replaces reports whether the member has taken the place of another one that does not live.
+// replaces reports whether m is the successor of old, which has failed or left.
 func (m *Member) replaces(old *Member) bool {
 	later := m.Boot.After(old.Boot) || m.Boot.Equal(old.Boot) && m.Lives()
 	switch {
@@ -202,43 +202,43 @@ func (m *Member) replaces(old *Member) bool {
 	case m.Gossip == old.Gossip:
 		return true
 	}
-	// One that has stopped at once, since its name was taken, has replaced nobody.
+	// A server that stopped immediately because its name was taken is not a successor.
 	return !old.Nameless && m.Name != "" && m.Name == old.Name && (m.Lives() || m.Since.After(old.Since))
 }
 
-// supersededTimeout is a [serf.ReconnectTimeoutOverrider]. The library calls it with its locks held.
+// supersededTimeout is a [serf.ReconnectTimeoutOverrider]. serf calls it with locks held.
 type supersededTimeout struct{ view *view }
 
 // ReconnectTimeout returns how long a member that has failed or left is remembered and dialled.
 func (s supersededTimeout) ReconnectTimeout(sm *serf.Member, timeout time.Duration) time.Duration {
 	m, ok := s.view.member(sm.Name)
-	if ok && superseded(&m, s.view.members()) {
-		return min(timeout, supersededTime)
+	if ok && isSuperseded(&m, s.view.members()) {
+		return min(timeout, supersededTTL)
 	}
 	return timeout
 }
 
-// savePeers keeps the file of peers up to date.
+// savePeers updates the peers file. last is set for the final update before shutdown.
 func (c *Cluster) savePeers(now time.Time, last bool) {
 	c.peersMu.Lock()
 	err := c.peers.update(c.view.members(), now, last)
 	c.peersMu.Unlock()
-	c.stateFailure.Store(&err)
-	if last && err != nil { // nobody asks for StateError any more
+	c.stateErr.Store(&err)
+	if last && err != nil { // StateError is no longer polled
 		c.o.Logger.Warn("Cannot write the list of peers, so this server may not find the others when it starts again", "error", err)
 	}
 }
 
-// StateError returns why the list of peers could not be written to the state directory, nil if it could.
+// StateError returns the error from the last write of the peers file in the state directory, or nil.
 func (c *Cluster) StateError() error {
-	if err := c.stateFailure.Load(); err != nil {
+	if err := c.stateErr.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-// compareWithSome compares notes with n random members that live.
-func (c *Cluster) compareWithSome(n int) {
+// syncWithRandom runs a full sync with n random alive members.
+func (c *Cluster) syncWithRandom(n int) {
 	list := c.view.members()
 	for _, i := range rand.Perm(len(list)) {
 		if n == 0 {
@@ -251,10 +251,10 @@ func (c *Cluster) compareWithSome(n int) {
 	}
 }
 
-// Ping sends a member a packet, and returns how long its answer has taken. Only the process with that ID
-// answers, not another one at its address. The wait is that of a probe, 1.5 s at most.
+// Ping sends a packet to a member and returns the round-trip time. Only the process with that ID responds,
+// not another one at the same address. The timeout is the profile's probe timeout, at most 1.5 s.
 func (c *Cluster) Ping(ctx context.Context, id string) (time.Duration, error) {
-	if err := c.usable(); err != nil {
+	if err := c.checkRunning(); err != nil {
 		return 0, err
 	}
 	if err := ctx.Err(); err != nil {
@@ -272,11 +272,11 @@ func (c *Cluster) Ping(ctx context.Context, id string) (time.Duration, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%s does not answer", m.describe())
 	}
-	return max(d, 0), nil // the library looks at the clock after it has sent
+	return max(d, 0), nil // memberlist reads the start time after sending
 }
 
-// RTT returns the estimated round trip between two members, given their IDs, from where their network
-// coordinates place them. These take some minutes to settle.
+// RTT estimates the round-trip time between the members with the IDs a and b from their network coordinates.
+// The coordinates take a few minutes to converge.
 func (c *Cluster) RTT(a, b string) (time.Duration, bool) {
 	from, ok1 := c.serf.GetCachedCoordinate(a)
 	to, ok2 := c.serf.GetCachedCoordinate(b)

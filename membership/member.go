@@ -6,23 +6,23 @@ import (
 	"time"
 )
 
-// State is what a member says of itself.
+// State is the lifecycle state that a member announces.
 type State uint8
 
 const (
-	// Joining: it has not yet connected to its peers, and serves no clients.
+	// Joining means that the member has not connected to its peers yet and serves no clients.
 	Joining State = iota
-	// Active: it serves clients.
+	// Active means that the member serves clients.
 	Active
-	// LameDuck: it is about to stop, and sends its clients elsewhere.
+	// LameDuck means that the member is about to stop and sends its clients to other servers.
 	LameDuck
-	// Draining: it sends its clients elsewhere until it is told otherwise.
+	// Draining means that the member sends its clients to other servers until the drain is canceled.
 	Draining
 )
 
 var stateNames = [...]string{"joining", "active", "lame duck", "draining"}
 
-// stateLetters are how states are gossiped.
+// stateLetters holds the tag value of each State.
 const stateLetters = "jald"
 
 func (s State) String() string {
@@ -32,17 +32,18 @@ func (s State) String() string {
 	return stateNames[s]
 }
 
-// Liveness is what the others think of a member.
+// Liveness is the status of a member according to failure detection.
 type Liveness uint8
 
 const (
-	// Alive: it answers.
+	// Alive means that the member responds.
 	Alive Liveness = iota
-	// Suspect: somebody's probes were not answered, and it has neither objected nor answered this node.
+	// Suspect means that the member missed a probe, and has neither refuted the suspicion nor responded to
+	// this node.
 	Suspect
-	// Failed: nor has it in the time it was given. It is told news and dialled for a while.
+	// Failed means that the member is considered dead. It still gets gossip and is redialed for a while.
 	Failed
-	// Left: it has said goodbye.
+	// Left means that the member has announced its leave.
 	Left
 )
 
@@ -58,16 +59,16 @@ func (l Liveness) String() string {
 // Member is one member of the cluster as this node sees it. It is a value; only Tags is shared, and must
 // not be changed.
 type Member struct {
-	ID, Name string // the server's ID, fresh for every start, and its name
-	Nameless bool   // nobody has configured Name, so it is made of host and port, and others may have it as well
+	ID, Name string // the server's ID, which is new at every start, and its name
+	Nameless bool   // Name is generated from host and port, and may not be unique
 	Cluster  string // the cluster's name as the member knows it
-	Fixed    bool   // somebody has configured that name
+	Fixed    bool   // the cluster name is configured
 	Version  string
 	State    State
 	Liveness Liveness
 	Since    time.Time // when Liveness changed, by the clock of this node
-	// Incarnation counts the times that the member had to tell news or deny that it is dead. It is 0
-	// until there was one since this node has started.
+	// Incarnation grows each time the member announces a change or refutes a suspicion. It is 0 until this
+	// node has seen such a message.
 	Incarnation uint32
 	// Addresses as host:port. Client and Monitor are empty if the member has none.
 	Gossip, Route, Client, Monitor string
@@ -76,31 +77,31 @@ type Member struct {
 	Self                           bool
 	Boot                           time.Time // when it started, by its own clock
 
-	ring     int64  // generation of its gossip keys
-	goodbye  bool   // it has said that it leaves, and has not been back
-	answered uint32 // suspicions of earlier incarnations are settled, since it has answered
-	// found says that this node has found out by itself that the member is dead, which the library has yet to do.
-	found bool
-	heard time.Time // when it answered this node last, see [Cluster.Heard]
+	ring       int64  // generation of its gossip keys
+	leaving    bool   // it has announced its leave and has not rejoined
+	minSuspect uint32 // suspicions of lower incarnations are ignored, because it has responded
+	// locallyDead means that this node has detected the member's failure and serf has not yet.
+	locallyDead  bool
+	lastResponse time.Time // see [Cluster.Heard]
 }
 
-// Lives reports whether the member is to be treated as there.
+// Lives reports whether the member is live, that is, Alive or Suspect.
 func (m *Member) Lives() bool { return m.Liveness == Alive || m.Liveness == Suspect }
 
-// sameNews reports whether two descriptions of a member tell a reader the same.
-func (m *Member) sameNews(o *Member) bool {
+// equivalent reports whether m and o are equal, except for fields whose changes are not signaled.
+func (m *Member) equivalent(o *Member) bool {
 	a, b := *m, *o
 	a.Tags, b.Tags = nil, nil
 	a.RTT, b.RTT = 0, 0
 	a.Incarnation, b.Incarnation = 0, 0
-	a.answered, b.answered = 0, 0
-	a.goodbye, b.goodbye = false, false
-	a.found, b.found = false, false
-	a.heard, b.heard = time.Time{}, time.Time{}
+	a.minSuspect, b.minSuspect = 0, 0
+	a.leaving, b.leaving = false, false
+	a.locallyDead, b.locallyDead = false, false
+	a.lastResponse, b.lastResponse = time.Time{}, time.Time{}
 	return reflect.DeepEqual(a, b) && maps.Equal(m.Tags, o.Tags)
 }
 
-// describe names a member in a line for people.
+// describe returns the member's name, short ID and address for logs and errors.
 func (m *Member) describe() string { return describe(m.Name, m.ID, m.Gossip) }
 
 func describe(name, id, addr string) string {

@@ -16,56 +16,57 @@ import (
 )
 
 const (
-	// offerMark is the first byte of a stream that brings keys or asks for them.
+	// offerMark is the first byte of a stream that carries a key offer.
 	offerMark = 'K'
-	// offerTime bounds one such exchange.
-	offerTime = 3 * time.Second
-	// offerEvery is the least time between two attempts to give one member the keys that it has missed.
-	offerEvery = 5 * time.Second
-	// longestOffer bounds what is read of one sealed text.
-	longestOffer = 4096
-	// offersAtOnce is how many members are told at the same time.
-	offersAtOnce = 8
+	// offerTimeout is the timeout for dialing, and for an offer and its reply.
+	offerTimeout = 3 * time.Second
+	// offerRetryInterval is the minimum interval between attempts to send missed keys to one member.
+	offerRetryInterval = 5 * time.Second
+	// maxOfferSize limits the size of one encrypted frame.
+	maxOfferSize = 4096
+	// maxConcurrentOffers limits the number of offers in progress.
+	maxConcurrentOffers = 8
 )
 
-// offerLabel is authenticated with what is sealed, so that it cannot be taken for gossip, nor gossip for it.
+// offerLabel is the additional authenticated data of offers. It prevents confusing an offer with a gossip
+// packet.
 var offerLabel = []byte("shoal keys 1")
 
-// An offer is one message and its reply on a stream of its own. The message is there several times, sealed
-// with each key that the sender has, since the receiver may have any one of them; the reply is sealed with
-// the one that could be opened. Each is two bytes of length and the text; the message ends with length 0.
+// An offer sends a ring to a member, or asks for its keys, on a dedicated stream. The request has one copy
+// per key of the sender, because the receiver may have any one of those keys. The reply is encrypted with the
+// key that matched. Each frame is a two-byte length and the ciphertext. An empty frame ends the request.
 //
-// It is bound to the receiver's ID, which is fresh for every process, and a ring counts only if it is newer
-// than the receiver's. So to send an old one again does nothing.
+// Replaying an offer has no effect: it names the receiver's ID, which is new at every start, and the receiver
+// adopts only a newer ring.
 type offer struct {
 	To   string
-	Ring *ring `json:",omitempty"` // nil only asks
+	Ring *ring `json:",omitempty"` // nil only asks for the receiver's keys
 }
 
-// offerReply says what the receiver has, after it has taken the offer.
+// offerReply describes the receiver's ring after the offer.
 type offerReply struct {
 	From       string
 	Generation int64
 	Keys       []string // fingerprints
 	Primary    int      // index in Keys
 
-	changed bool // it had an older ring
+	changed bool // the receiver had an older ring
 	err     error
 }
 
-// offerAll makes an offer to members, and returns their replies by ID.
+// offerAll sends an offer to members and returns their replies by ID.
 func (c *Cluster) offerAll(ctx context.Context, members []Member, o offer) map[string]offerReply {
 	var mu sync.Mutex
 	replies := make(map[string]offerReply, len(members))
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, offersAtOnce)
+	slots := make(chan struct{}, maxConcurrentOffers)
 	for _, m := range members {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
 			to := o
 			to.To = m.ID
-			reply, err := c.offer(ctx, m.Gossip, to)
+			reply, err := c.sendOffer(ctx, m.Gossip, to)
 			reply.err = err
 			reply.changed = to.Ring != nil && m.ring < to.Ring.Generation
 			mu.Lock()
@@ -77,20 +78,20 @@ func (c *Cluster) offerAll(ctx context.Context, members []Member, o offer) map[s
 	return replies
 }
 
-// offer makes an offer to the member at addr.
-func (c *Cluster) offer(ctx context.Context, addr string, o offer) (offerReply, error) {
+// sendOffer sends an offer to the member at addr and returns the reply.
+func (c *Cluster) sendOffer(ctx context.Context, addr string, o offer) (offerReply, error) {
 	var reply offerReply
 	if err := ctx.Err(); err != nil {
 		return reply, err
 	}
-	nc, err := c.transport.DialTimeout(addr, offerTime)
+	nc, err := c.transport.DialTimeout(addr, offerTimeout)
 	if err != nil {
 		return reply, err
 	}
 	defer nc.Close()
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer stop()
-	_ = nc.SetDeadline(time.Now().Add(offerTime))
+	_ = nc.SetDeadline(time.Now().Add(offerTimeout))
 	text, err := json.Marshal(o)
 	if err != nil {
 		return reply, err
@@ -98,31 +99,31 @@ func (c *Cluster) offer(ctx context.Context, addr string, o offer) (offerReply, 
 	keys := c.keyring.Keys()
 	message := []byte{offerMark}
 	for _, key := range keys {
-		message = appendFrame(message, seal(key, text))
+		message = appendFrame(message, encrypt(key, text))
 	}
 	if _, err := nc.Write(appendFrame(message, nil)); err != nil {
 		return reply, err
 	}
-	sealed, err := readFrame(nc)
+	ciphertext, err := readFrame(nc)
 	if err != nil {
 		return reply, errors.New("no reply; it may have none of our gossip keys")
 	}
 	for _, key := range keys {
-		if text, err := unseal(key, sealed); err == nil {
+		if text, err := decrypt(key, ciphertext); err == nil {
 			if err := json.Unmarshal(text, &reply); err != nil {
 				return reply, err
 			}
 			if reply.From != o.To {
-				return reply, fmt.Errorf("another server answers there: %s", clean(reply.From))
+				return reply, fmt.Errorf("another server answers there: %s", sanitize(reply.From))
 			}
 			return reply, nil
 		}
 	}
-	return reply, errors.New("the reply is sealed with a key that we do not have")
+	return reply, errors.New("the reply is encrypted with an unknown key")
 }
 
-// takeOffer serves a stream that brings an offer, up to its end.
-func (c *Cluster) takeOffer(nc io.ReadWriter, at string) {
+// serveOffer reads an offer from a stream, applies it and replies.
+func (c *Cluster) serveOffer(nc io.ReadWriter, at string) {
 	text, key, err := c.readOffer(nc)
 	if err != nil {
 		c.transport.refused.Add(1)
@@ -133,12 +134,12 @@ func (c *Cluster) takeOffer(nc io.ReadWriter, at string) {
 	}
 	var o offer
 	if json.Unmarshal(text, &o) != nil || o.To != c.o.ID {
-		return // it was for a server that was here before
+		return // meant for the previous server at this address
 	}
 	if o.Ring != nil {
 		changed, err := c.keyring.adopt(*o.Ring)
 		if err != nil {
-			c.o.Logger.Warn("Cannot take over gossip keys", "from", at, "error", err)
+			c.o.Logger.Warn("Cannot install gossip keys", "from", at, "error", err)
 			return
 		}
 		if changed {
@@ -152,31 +153,31 @@ func (c *Cluster) takeOffer(nc io.ReadWriter, at string) {
 	if err != nil {
 		return
 	}
-	_, _ = nc.Write(appendFrame(nil, seal(key, reply)))
+	_, _ = nc.Write(appendFrame(nil, encrypt(key, reply)))
 }
 
-// readOffer reads a message, and returns its text and the key that it could be opened with.
+// readOffer reads a request and returns its plaintext and the key that decrypted it.
 func (c *Cluster) readOffer(r io.Reader) (text, key []byte, err error) {
 	keys := c.keyring.Keys()
-	for range mostKeys + 1 {
-		sealed, err := readFrame(r)
+	for range maxKeys + 1 {
+		ciphertext, err := readFrame(r)
 		if err != nil {
 			return nil, nil, err
 		}
-		if len(sealed) == 0 {
+		if len(ciphertext) == 0 {
 			break
 		}
 		for _, k := range keys {
 			if text != nil {
 				break
 			}
-			if plain, err := unseal(k, sealed); err == nil {
+			if plain, err := decrypt(k, ciphertext); err == nil {
 				text, key = plain, k
 			}
 		}
 	}
 	if text == nil {
-		return nil, nil, errors.New("they are sealed with keys that this server does not have")
+		return nil, nil, errors.New("they are encrypted with keys that this server does not have")
 	}
 	return text, key, nil
 }
@@ -191,35 +192,35 @@ func readFrame(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint16(head[:])
-	if n > longestOffer {
-		return nil, fmt.Errorf("a text of %d bytes", n)
+	if n > maxOfferSize {
+		return nil, fmt.Errorf("a frame of %d bytes is too large", n)
 	}
 	b := make([]byte, n)
 	_, err := io.ReadFull(r, b)
 	return b, err
 }
 
-// seal encrypts and authenticates a text with AES-GCM, under a random nonce in front of it.
-func seal(key, text []byte) []byte {
+// encrypt returns a random nonce followed by the AES-GCM ciphertext of text.
+func encrypt(key, text []byte) []byte {
 	gcm, err := newGCM(key)
 	if err != nil {
-		return nil // keys were validated when they came
+		return nil // unreachable: keys are validated when they are added
 	}
 	nonce := make([]byte, gcm.NonceSize())
 	rand.Read(nonce)
 	return gcm.Seal(nonce, nonce, text, offerLabel)
 }
 
-func unseal(key, sealed []byte) ([]byte, error) {
+func decrypt(key, ciphertext []byte) ([]byte, error) {
 	gcm, err := newGCM(key)
 	if err != nil {
 		return nil, err
 	}
 	n := gcm.NonceSize()
-	if len(sealed) < n {
+	if len(ciphertext) < n {
 		return nil, io.ErrUnexpectedEOF
 	}
-	text, err := gcm.Open(nil, sealed[:n], sealed[n:], offerLabel)
+	text, err := gcm.Open(nil, ciphertext[:n], ciphertext[n:], offerLabel)
 	return bytes.Clone(text), err
 }
 

@@ -12,63 +12,63 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Options is what a node brings to the cluster. ID, Name, Advertise and Dial are needed.
+// Options configures a [Cluster]. ID, Name, Advertise and Dial are required.
 type Options struct {
-	// ID is the server's ID, 56 capital letters and digits, and its name in gossip. It must be fresh for
-	// every start of a process: what is said of one that has died must not stick to the next.
+	// ID is the server's ID, 56 capital letters and digits. It identifies the server in gossip. It must be
+	// new at every start, so that gossip about a dead process does not affect its successor.
 	ID string
-	// Name is what people call the server. Nameless says that nobody has configured it, so that another server may
-	// have the same.
+	// Name is the server's display name. Nameless means that the name is generated rather than configured,
+	// and may not be unique.
 	Name     string
 	Nameless bool
-	// Cluster returns the cluster's name as it is now, and whether somebody has configured it: two
-	// members with different configured names refuse each other, any other two are of one cluster. It is
-	// called while gossip is held up, so it must neither wait nor call this package. nil is no name.
+	// Cluster returns the current cluster name and whether it is configured. Two members refuse each other
+	// only if their configured names differ. Gossip is blocked during the call, so it must not block or call
+	// this package. If it is nil, the cluster has no name.
 	Cluster func() (name string, fixed bool)
 	Version string
-	// Addresses of this server as others are to dial them: host:port, or ":port" for the IP address of
-	// Advertise. Client and Monitor may be empty.
+	// The advertised addresses of this server: host:port, or ":port" for the IP address of Advertise. Client
+	// and Monitor may be empty.
 	Route, Client, Monitor string
-	// Advertise is the address for gossip that others are told, for both packets and streams.
+	// Advertise is the advertised gossip address, for both packets and streams.
 	Advertise netip.AddrPort
 	Profile   Profile
-	// Join names seeds, any members of the cluster: host, host:port or nats://host:port, where the port is
-	// 6222 unless given, or srv://name for the targets of a SRV record.
+	// Join lists the seeds, which can be any members of the cluster. A seed is host, host:port,
+	// nats://host:port, or srv://name for the targets of an SRV record. The default port is 6222.
 	Join []string
-	// StateDir is where the list of peers is kept, so that a cluster finds together again after a power
-	// cut, without a seed. Empty is nowhere.
+	// StateDir is the directory of the peers file, which lets a cluster form again without seeds after a
+	// power failure. If it is empty, no file is kept.
 	StateDir string
-	// Keys seal gossip: the first is used, the others are only understood. They are 16, 24 or 32 bytes
-	// long. Without keys gossip is readable and forgeable by whoever reaches the port.
+	// Keys are the gossip keys, each 16, 24 or 32 bytes long. The first is the primary key, which encrypts;
+	// the others only decrypt. Without keys, anyone who can reach the port can read and forge gossip.
 	Keys [][]byte
-	// KeepKeys keeps the keys where the next start finds them, the one that seals first. It is called when
-	// the cluster has changed them, never twice at a time. nil keeps them nowhere.
+	// KeepKeys saves the keys, the primary key first, for the next start. It is called after the cluster has
+	// changed them, and never concurrently. It may be nil.
 	KeepKeys func(keys [][]byte) error
-	// Packets is the UDP socket for gossip. It stays the caller's, who closes it after [Cluster.Close].
-	// Without one, packets go over streams.
+	// Packets is the UDP socket for gossip. The caller closes it after [Cluster.Close]. If it is nil, packets
+	// are sent over streams.
 	Packets net.PacketConn
-	// Dial opens a stream for gossip to an address for gossip, so that [Cluster.Stream] of the server
-	// there gets the other end. named says that the address is one of those that Join, or
-	// [Cluster.Join], has named: others may have been made up by whoever can forge gossip. If the server
-	// there does not gossip with this one, the error wraps [ErrNoGossip].
-	Dial func(ctx context.Context, addr string, named bool) (net.Conn, error)
-	// Answer answers the query of another member, or of this one. It is called by a few goroutines; nil
-	// is no answer. An answer has a kilobyte at most.
+	// Dial opens a stream to a gossip address. The server there must pass its end to [Cluster.Stream].
+	// configured reports whether the address is a seed from Join or [Cluster.Join]; any other address may
+	// come from forged gossip. If the server does not gossip with this one, the error wraps [ErrNoGossip].
+	Dial func(ctx context.Context, addr string, configured bool) (net.Conn, error)
+	// Answer returns the response to a query from any member, including this one, or nil for no response. It
+	// is called concurrently. A response is limited to 900 bytes.
 	Answer func(query, from string, body []byte) []byte
-	// Stopped is told that gossip has stopped by itself, which should not happen: others are about to take
-	// this server for dead, so it should be started again.
+	// Stopped is called if gossip stops unexpectedly. The other members will soon consider this server dead,
+	// so it should be restarted.
 	Stopped func()
-	// Reached reports whether another member has a connection to one that does not answer this node. nil is no.
+	// Reached reports whether any other member is connected to the member id, which does not respond to this
+	// node. A nil function counts as false.
 	Reached func(ctx context.Context, id string) bool
-	// Logger gets what an operator should see. nil is nowhere.
+	// Logger receives messages for the operator. If it is nil, they are discarded.
 	Logger *slog.Logger
 }
 
-// ErrNoGossip is what [Options.Dial] returns for a server that does not gossip with this one. It is looked at
-// again more rarely than one that does not answer.
+// ErrNoGossip is returned by [Options.Dial] for a server that does not gossip with this one. Such a server is
+// retried less often than an unreachable one.
 var ErrNoGossip = errors.New("the server does not gossip with this one")
 
-// check fills in what is missing, and says what cannot be.
+// check validates the options and fills in defaults.
 func (o *Options) check() error {
 	if !validID(o.ID) {
 		return fmt.Errorf("server ID %q is not 56 capital letters and digits", o.ID)
@@ -77,15 +77,15 @@ func (o *Options) check() error {
 		return errors.New("the server has no name")
 	}
 	if !o.Advertise.IsValid() || o.Advertise.Port() == 0 || o.Advertise.Addr().IsUnspecified() {
-		return fmt.Errorf("gossip address %s is not one that others can reach", o.Advertise)
+		return fmt.Errorf("gossip address %s is not reachable by other servers", o.Advertise)
 	}
 	o.Advertise = netip.AddrPortFrom(o.Advertise.Addr().Unmap(), o.Advertise.Port())
 	if o.Dial == nil {
-		return errors.New("there is no way to dial others")
+		return errors.New("the Dial option is required")
 	}
 	for i, key := range o.Keys {
 		if err := memberlist.ValidateKey(key); err != nil {
-			return fmt.Errorf("gossip key %d is %d bytes long; 16, 24 and 32 are possible", i+1, len(key))
+			return fmt.Errorf("gossip key %d is %d bytes long; it must be 16, 24 or 32", i+1, len(key))
 		}
 	}
 	for _, s := range o.Join {
@@ -108,7 +108,7 @@ func (o *Options) check() error {
 	return nil
 }
 
-// tags returns what the node says of itself when it starts.
+// tags returns the node's initial tags.
 func (o *Options) tags(now time.Time) (map[string]string, error) {
 	tags := map[string]string{
 		tagName: o.Name, tagVersion: o.Version, tagCluster: encodeCluster(o.Cluster()),
@@ -125,7 +125,7 @@ func (o *Options) tags(now time.Time) (map[string]string, error) {
 			delete(tags, k)
 		}
 	}
-	if err := checkTags(tags, startTags); err != nil {
+	if err := checkTags(tags, maxInitialTagsSize); err != nil {
 		return nil, err
 	}
 	var m Member

@@ -13,21 +13,21 @@ import (
 	"time"
 )
 
-// The file of peers remembers where other members were, so that a whole cluster that lost its power finds
-// together again although no seed is up. It has a line with its version and then one for each peer.
+// The peers file stores the addresses of other members, so that a cluster can form again after a power
+// failure even if no seed is up. It has a version line and then one line per peer.
 const (
 	peersName    = "peers.jsonl"
 	peersVersion = 1
-	// mostPeers is how many are kept: enough that some are there whatever has happened to the others.
-	mostPeers = 64
-	// peersAge is for how long a node that has others remembers one that it has not seen. The file may be of
-	// any age: machines are switched off for weeks, and clocks are wrong after a power cut.
-	peersAge = 7 * 24 * time.Hour
-	// peersLongest bounds what is read.
-	peersLongest = 1 << 20
+	// maxPeers limits the number of stored peers. It is high enough that some of them survive any outage.
+	maxPeers = 64
+	// maxPeerAge is how long an unseen peer stays in the file. It applies only to writing. A file of any age
+	// is read, because machines can be off for weeks and clocks can be wrong after a power failure.
+	maxPeerAge = 7 * 24 * time.Hour
+	// maxPeersFileSize limits the number of bytes that are parsed.
+	maxPeersFileSize = 1 << 20
 )
 
-// peer is a member that was seen at some time.
+// peer is an entry in the peers file.
 type peer struct {
 	ID     string    `json:"id"`
 	Name   string    `json:"name,omitempty"`
@@ -36,12 +36,12 @@ type peer struct {
 	Seen   time.Time `json:"seen"`
 }
 
-type peersHead struct {
+type peersHeader struct {
 	Version int `json:"version"`
 }
 
-// readPeers returns what a file of peers says. A file that is damaged, as after a power cut, is read as
-// far as it makes sense: it must not keep a server from starting.
+// readPeers reads the peers file in dir. It skips damaged entries, so that a power failure cannot prevent a
+// server from starting.
 func readPeers(dir string) ([]peer, error) {
 	b, err := os.ReadFile(filepath.Join(dir, peersName))
 	if os.IsNotExist(err) {
@@ -50,13 +50,13 @@ func readPeers(dir string) ([]peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines := bufio.NewScanner(bytes.NewReader(b[:min(len(b), peersLongest)]))
-	var head peersHead
+	lines := bufio.NewScanner(bytes.NewReader(b[:min(len(b), maxPeersFileSize)]))
+	var head peersHeader
 	if !lines.Scan() || json.Unmarshal(lines.Bytes(), &head) != nil || head.Version != peersVersion {
 		return nil, fmt.Errorf("%s is not a list of peers of version %d", filepath.Join(dir, peersName), peersVersion)
 	}
 	var list []peer
-	for lines.Scan() && len(list) < mostPeers {
+	for lines.Scan() && len(list) < maxPeers {
 		var p peer
 		if json.Unmarshal(lines.Bytes(), &p) != nil {
 			continue
@@ -68,15 +68,14 @@ func readPeers(dir string) ([]peer, error) {
 	return list, nil
 }
 
-// writePeers replaces the file of peers: whenever the power fails, there is the old one or the new one. It makes the directory
-// if somebody has removed that.
+// writePeers replaces the peers file atomically. It creates the directory if it is missing.
 func writePeers(dir string, list []peer) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
-	if err := enc.Encode(peersHead{peersVersion}); err != nil {
+	if err := enc.Encode(peersHeader{peersVersion}); err != nil {
 		return err
 	}
 	for _, p := range list {
@@ -88,7 +87,7 @@ func writePeers(dir string, list []peer) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // fails once it is renamed
+	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	if _, err := f.Write(b.Bytes()); err != nil {
 		f.Close()
 		return err
@@ -103,15 +102,15 @@ func writePeers(dir string, list []peer) error {
 	return os.Rename(f.Name(), filepath.Join(dir, peersName))
 }
 
-// mergePeers returns what is to be remembered: the members that live, and before those that were seen
-// longest ago are dropped, whoever was remembered. One address belongs to one peer.
+// mergePeers merges the live members into old, with one peer per address. It keeps the maxPeers most recently
+// seen peers.
 func mergePeers(old []peer, members []Member, now time.Time) []peer {
 	byAddr := make(map[string]peer)
 	for _, p := range old {
 		if p.Seen.After(now) { // the clock was wrong
 			p.Seen = now
 		}
-		if now.Sub(p.Seen) <= peersAge {
+		if now.Sub(p.Seen) <= maxPeerAge {
 			byAddr[p.Gossip] = p
 		}
 	}
@@ -130,27 +129,27 @@ func mergePeers(old []peer, members []Member, now time.Time) []peer {
 	slices.SortFunc(list, func(a, b peer) int {
 		return cmp.Or(b.Seen.Compare(a.Seen), cmp.Compare(a.ID, b.ID))
 	})
-	return list[:min(len(list), mostPeers)]
+	return list[:min(len(list), maxPeers)]
 }
 
-// peersFile keeps the file of peers up to date. It belongs to one goroutine.
+// peersFile keeps the peers file up to date. It is not safe for concurrent use.
 type peersFile struct {
 	dir     string
 	list    []peer
 	written time.Time
-	alive   map[string]bool // addresses in the file of members that lived
-	dirty   time.Time       // since when the file differs from what is known
-	failure error           // why it could not be written the last time, nil if it could
+	alive   map[string]bool // address and ID of each member that was live at the last write
+	dirty   time.Time       // when the file became out of date
+	err     error           // error of the last write
 }
 
 const (
-	// peersSettle is how long a change is left to be followed by others, peersEvery is the least time
-	// between two writes, and peersAgain the longest: the file says when members were seen.
-	peersSettle, peersEvery, peersAgain = time.Second, 10 * time.Second, time.Hour
+	// peersWriteDelay delays a write to collect further changes. minPeersInterval and maxPeersInterval bound
+	// the interval between writes. The maximum keeps the timestamps fresh.
+	peersWriteDelay, minPeersInterval, maxPeersInterval = time.Second, 10 * time.Second, time.Hour
 )
 
-// update writes the file if members differ from it, but not too often; at once if now is the last chance. It returns why the
-// file is not as it should be, also if it is too early to try again.
+// update writes the file if the members have changed. Writes are delayed and rate-limited unless last is set.
+// It returns the error of the latest write, even if it is too early to retry.
 func (f *peersFile) update(members []Member, now time.Time, last bool) error {
 	if f.dir == "" {
 		return nil
@@ -168,24 +167,24 @@ func (f *peersFile) update(members []Member, now time.Time, last bool) error {
 	}
 	switch {
 	case len(alive) == 0 && !missing:
-		// Whom it knew is all that a node has left that has lost everybody.
-		return f.failure
-	case same && !last && f.failure == nil && now.Sub(f.written) < peersAgain:
+		// Keep the file: an isolated node needs it to find its peers again.
+		return f.err
+	case same && !last && f.err == nil && now.Sub(f.written) < maxPeersInterval:
 		f.dirty = time.Time{}
 		return nil
 	case f.dirty.IsZero() && !last:
 		f.dirty = now
-		return f.failure
-	case !last && (now.Sub(f.dirty) < peersSettle || now.Sub(f.written) < peersEvery):
-		return f.failure
+		return f.err
+	case !last && (now.Sub(f.dirty) < peersWriteDelay || now.Sub(f.written) < minPeersInterval):
+		return f.err
 	}
 	f.list = mergePeers(f.list, members, now)
 	f.written, f.dirty, f.alive = now, time.Time{}, alive
-	f.failure = writePeers(f.dir, f.list)
-	return f.failure
+	f.err = writePeers(f.dir, f.list)
+	return f.err
 }
 
-// isMissing reports whether somebody has removed the file, which had something to remember.
+// isMissing reports whether there are peers to store and the file does not exist.
 func (f *peersFile) isMissing() bool {
 	if len(f.list) == 0 {
 		return false

@@ -25,7 +25,7 @@ func ParseProfile(name string) (Profile, error) {
 			return p, nil
 		}
 	}
-	return LAN, fmt.Errorf("%q is none of local, lan and wan", name)
+	return LAN, fmt.Errorf("%q is not local, lan or wan", name)
 }
 
 func (p Profile) String() string {
@@ -39,96 +39,97 @@ func (p Profile) String() string {
 	}
 }
 
-// timing is what a profile sets.
+// timing holds the settings of a profile.
 type timing struct {
-	probeInterval     time.Duration // between two probes by one node, each of another member
-	probeTimeout      time.Duration // for the answer, before others are asked to probe as well
-	indirectChecks    int           // how many others are asked
+	probeInterval     time.Duration // interval between this node's probes, each of a different member
+	probeTimeout      time.Duration // wait for a response before indirect probes start
+	indirectChecks    int           // number of members that probe indirectly
 	suspicionMult     int           // time to refute a suspicion: this × max(1, log10 members) × probeInterval
-	suspicionMax      int           // times that, if nobody else confirms it
+	suspicionMax      int           // multiplies that time if no other member confirms the suspicion
 	gossipInterval    time.Duration
-	gossipNodes       int           // members that get the news in one interval
-	retransmitMult    int           // how often news are sent: this × ceil(log10(members+1))
-	gossipToDead      time.Duration // how long a failed member is still told the news
-	pushPull          time.Duration // between two exact comparisons with a random member
-	streamTimeout     time.Duration // of one exchange over a stream
-	handoffQueue      int           // gossip messages that may wait to be handled
-	packetSize        int           // bytes of a packet: what fits in one frame
-	reclaim           time.Duration // after which a failed member's name may come from another address
+	gossipNodes       int           // number of members that get gossip in each interval
+	retransmitMult    int           // transmissions per message: this × ceil(log10(members+1))
+	gossipToDead      time.Duration // how long a failed member still gets gossip
+	pushPull          time.Duration // interval between full syncs with a random member
+	streamTimeout     time.Duration // timeout of one exchange over a stream
+	handoffQueue      int           // capacity of the queue of incoming messages
+	packetSize        int           // maximum packet size in bytes; fits in one frame
+	reclaim           time.Duration // delay before a failed member's name may move to another address
 	compress          bool
-	reconnectInterval time.Duration // between two attempts to reach some failed member
-	reconnectTimeout  time.Duration // after which a failed member is forgotten
-	tombstone         time.Duration // after which a member that left is forgotten
-	reapInterval      time.Duration // between two looks for members to forget
-	broadcastTimeout  time.Duration // the longest that each of the two parts of a goodbye takes to be sent
-	leavePropagate    time.Duration // and then stays to answer who has not heard it
-	queueDepth        int           // news that may wait to be sent, before the oldest are dropped
+	reconnectInterval time.Duration // interval between serf's attempts to reach a failed member
+	reconnectTimeout  time.Duration // how long a failed member is kept
+	tombstone         time.Duration // how long a member that left is kept
+	reapInterval      time.Duration // interval between scans for expired members
+	broadcastTimeout  time.Duration // timeout for sending each of the two leave messages
+	leavePropagate    time.Duration // how long the node keeps responding after it has sent them
+	queueDepth        int           // limit of the outgoing queue; beyond it the oldest messages are dropped
 	resync            []time.Duration
-	seedInterval      time.Duration // between two looks for seeds that are not members
-	redialInterval    time.Duration // between two looks for failed members that are back
+	seedInterval      time.Duration // interval between attempts to join seeds that are not members
+	redialInterval    time.Duration // interval between calls to joiner.redial
 }
 
-// timing returns the numbers of a profile. They are measured, see docs/membership.md.
+// timing returns the settings of a profile. They are based on the measurements in docs/membership.md.
 func (p Profile) timing() timing {
 	t := timing{
-		// Halving the usual second halves detection, for 270 bytes a second.
+		// Half of memberlist's default halves the detection time and costs 270 bytes per second.
 		probeInterval: 500 * time.Millisecond,
 		// Above the 99th percentile of round trip plus scheduling; half the interval is left for the
 		// indirect probes and the one over TCP.
 		probeTimeout: 250 * time.Millisecond,
-		// One of three is enough to save a member from a lossy path.
+		// One successful probe out of three protects a member behind a lossy path.
 		indirectChecks: 3,
-		// With probeInterval, 2.0 s to refute among 10 members and 3.4 s among 50: outlasts a pause of
-		// 2 s, busy processors and a loss of half the packets.
+		// A member has 2.0 s to refute among 10 members, and 3.4 s among 50. That tolerates a 2 s pause, busy
+		// CPUs and 50% packet loss.
 		suspicionMult: 4,
-		// On the small side of a split too few confirm, and the timer runs towards this multiple: half of four
-		// nodes give up the others after 5 s. The usual 6 would add three seconds.
+		// On the small side of a partition too few members confirm, so the timeout approaches this multiple.
+		// Two of four nodes mark the others as failed after 5 s. The default of 6 would add three seconds.
 		suspicionMax: 2,
-		// News reach 50 members in half a second. To wake up twice as often is a fifth of what an idle
-		// member costs.
+		// A message reaches 50 members in half a second. Halving the interval would add a fifth to the cost
+		// of an idle member.
 		gossipInterval: 200 * time.Millisecond,
 		gossipNodes:    4,
-		// A member misses a piece of news with a chance of e^-(mult × ceil(log10(n+1))): with 4, one
-		// change in sixty is missed by some of 50 members, with 6 none in three thousand.
+		// A member misses a message with probability e^-(mult × ceil(log10(n+1))). With 4, one change in
+		// sixty misses one of 50 members. With 6, none in three thousand does.
 		retransmitMult: 6,
-		// A member that was cut off for less hears what is said about it as soon as it is back.
+		// After a shorter outage, a member learns immediately that it was declared dead.
 		gossipToDead: 30 * time.Second,
-		// Bounds how long missed news stay missed, and is most of the bytes of a large cluster, although
-		// memberlist doubles it for more than 32 members.
+		// This limits how long a missed message stays missed. Full syncs are most of the traffic in a large
+		// cluster, although memberlist doubles the interval above 32 members.
 		pushPull: 30 * time.Second,
-		// An address that accepts and stays mute holds up one attempt to join for this long.
+		// A peer that accepts a connection but never responds delays a join attempt by this long.
 		streamTimeout: 3 * time.Second,
-		// Deep enough for the storm of a whole cluster that starts at once.
+		// Large enough for the burst when a whole cluster starts together.
 		handoffQueue: 4096,
-		// One Ethernet frame less headers: a fragment lost would be a packet lost.
+		// One Ethernet frame minus headers. Losing one fragment would lose the whole packet.
 		packetSize: 1400,
 		reclaim:    5 * time.Second,
-		// The library's own attempts are a second line: they leave much to chance, see joiner.redial.
+		// serf's reconnects depend heavily on chance, so they are only a fallback for joiner.redial.
 		reconnectInterval: 5 * time.Second,
-		// Longer than any outage somebody would wait for; the loop over the seeds has no limit at all.
+		// Longer than any outage that an operator would wait out. Seeds are retried without limit.
 		reconnectTimeout: 6 * time.Hour,
 		tombstone:        time.Hour,
 		reapInterval:     5 * time.Second,
-		// Each part takes 30 to 60 ms, see carryGoodbye. When many stop at once, the library may lose its
-		// own part, as told at journal, and wait for it.
+		// Each leave message takes 30 to 60 ms; see pingWhileLeaving. When many members stop together,
+		// memberlist can lose its message (see inspector) and then waits for this timeout.
 		broadcastTimeout: 300 * time.Millisecond,
 		leavePropagate:   500 * time.Millisecond,
 		queueDepth:       1024,
-		// News of a join run out of retransmissions before a newcomer that knows nobody has heard of
-		// everybody. One more exact exchange brings 50 members from many seconds to under one.
+		// See joiner.resyncAll. One extra sync cuts the convergence of 50 members from many seconds to less
+		// than one.
 		resync: []time.Duration{250 * time.Millisecond, time.Second, 5 * time.Second},
-		// Bounds how long a split lasts after the network has healed.
+		// This limits how long a partition lasts after the network has recovered.
 		seedInterval: 10 * time.Second,
-		// A split is healed in about this time: the small side tries it every time, the large one seldom.
+		// A partition heals in about this time. The small side redials in every interval, the large side
+		// rarely.
 		redialInterval: 2 * time.Second,
 	}
 	switch p {
 	case Local:
-		// Round trips of microseconds: everything faster. The time to refute is 0.6 s.
+		// Round trips take microseconds, so all intervals are shorter. A member has 0.6 s to refute.
 		t.probeInterval, t.probeTimeout = 200*time.Millisecond, 100*time.Millisecond
 		t.suspicionMult, t.suspicionMax = 3, 4
 		t.gossipInterval = 50 * time.Millisecond
-		t.retransmitMult = 4 // the next exact comparison is 5 s away at most
+		t.retransmitMult = 4 // the next full sync is at most 5 s away
 		t.gossipToDead = 10 * time.Second
 		t.pushPull = 5 * time.Second
 		t.streamTimeout = 2 * time.Second
@@ -140,17 +141,18 @@ func (p Profile) timing() timing {
 		t.resync = []time.Duration{250 * time.Millisecond, time.Second}
 		t.seedInterval, t.redialInterval = 2*time.Second, time.Second
 	case WAN:
-		// The probe must wait for the other side of the world, and a lossy hour must not cost members.
+		// Probes must allow for intercontinental round trips, and a period of packet loss must not fail
+		// members.
 		t.probeInterval, t.probeTimeout = 3*time.Second, 1500*time.Millisecond
 		t.suspicionMult, t.suspicionMax = 6, 6
 		t.gossipInterval = 500 * time.Millisecond
 		t.gossipToDead = time.Minute
 		t.pushPull = time.Minute
 		t.streamTimeout = 10 * time.Second
-		// A full exchange shrinks to a fourth. Elsewhere it is not worth it: memberlist sets up 64 kB of
-		// tables for each packet, which is more than half of what gossip costs.
+		// Compression shrinks a full sync to a quarter. Other profiles leave it off: memberlist sets up 64 kB
+		// of tables per packet, which is more than half of the cost of gossip.
 		t.compress = true
-		t.packetSize = 1200 // tunnels take their share of the frame
+		t.packetSize = 1200 // leaves space for VPN headers
 		t.reclaim = 30 * time.Second
 		t.reconnectInterval, t.reapInterval = 30*time.Second, 15*time.Second
 		t.reconnectTimeout, t.tombstone = 24*time.Hour, 24*time.Hour
@@ -162,9 +164,9 @@ func (p Profile) timing() timing {
 	return t
 }
 
-// longestSuspicion is the longest that a member can be suspected without having failed or refuted it,
-// among n members, with some room for a busy machine.
-func (t *timing) longestSuspicion(n int) time.Duration {
+// maxSuspicion returns the longest time that a suspicion can last among n members, plus a margin for a busy
+// machine.
+func (t *timing) maxSuspicion(n int) time.Duration {
 	scale := max(1, math.Log10(max(1, float64(n))))
 	return time.Duration(scale*float64(t.suspicionMult*t.suspicionMax))*t.probeInterval + 10*time.Second
 }

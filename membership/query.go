@@ -10,41 +10,41 @@ import (
 )
 
 const (
-	// queryTime is how long a query may take whose context has no deadline, and mostQueryTime the longest.
-	queryTime, mostQueryTime = 2 * time.Second, 30 * time.Second
-	// queryWorkers answer queries, and queryBacklog may wait for one. What comes then gets no answer: a
-	// flood of queries must not hold up gossip, nor take the node's processors.
+	// defaultQueryTimeout applies if a query's context has no deadline. maxQueryTimeout limits any query.
+	defaultQueryTimeout, maxQueryTimeout = 2 * time.Second, 30 * time.Second
+	// queryWorkers goroutines answer queries from a queue of queryBacklog entries. Further queries are
+	// dropped, so that a flood can neither block gossip nor use up the CPUs.
 	queryWorkers, queryBacklog = 4, 64
-	// longestAnswer is the longest answer that fits a packet with what is around it.
-	longestAnswer = 900
+	// maxAnswerSize is the size of the largest response that fits in a packet with its headers.
+	maxAnswerSize = 900
 )
 
-// Answer is what one member has answered to a query.
+// Answer is one member's response to a query.
 type Answer struct {
-	From string // its ID
+	From string // the member's ID
 	Body []byte
 }
 
-// Query asks all members that live, this one too, and returns what those have answered that did in time:
-// until all have, ctx ends, or its deadline comes, 2 s if it has none. That some have not answered is no
-// error. A query has a kilobyte at most.
+// Query sends a query to all live members, including this one. It collects responses until all members have
+// responded or ctx ends. The default timeout is 2 s. Missing responses are not an error. A query is limited
+// to one kilobyte.
 func (c *Cluster) Query(ctx context.Context, name string, body []byte) ([]Answer, error) {
-	if err := c.usable(); err != nil {
+	if err := c.checkRunning(); err != nil {
 		return nil, err
 	}
-	wait := queryTime
+	wait := defaultQueryTimeout
 	if deadline, ok := ctx.Deadline(); ok {
-		wait = min(time.Until(deadline), mostQueryTime)
+		wait = min(time.Until(deadline), maxQueryTimeout)
 	}
 	if wait <= 0 || ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	want := c.list.NumMembers()
-	c.tags.mu.Lock() // the library reads our own record, which tags write
+	c.tags.mu.Lock() // serf reads this node's record, which broadcastTags writes
 	resp, err := c.serf.Query(name, body, &serf.QueryParam{Timeout: wait, RelayFactor: 1})
 	c.tags.mu.Unlock()
 	if err != nil {
-		return nil, fmt.Errorf("cannot ask %q: %w", name, err)
+		return nil, fmt.Errorf("cannot send query %q: %w", name, err)
 	}
 	defer resp.Close()
 	var list []Answer
@@ -67,8 +67,8 @@ func (c *Cluster) Query(ctx context.Context, name string, body []byte) ([]Answer
 	return list, nil
 }
 
-// answerAll answers queries until ctx ends.
-func (c *Cluster) answerAll(ctx context.Context) {
+// serveQueries answers queries until ctx ends.
+func (c *Cluster) serveQueries(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -78,14 +78,14 @@ func (c *Cluster) answerAll(ctx context.Context) {
 			if body == nil {
 				continue
 			}
-			if len(body) > longestAnswer {
+			if len(body) > maxAnswerSize {
 				if _, ok := c.limit.allow("answer "+q.Name, time.Now()); ok {
-					c.o.Logger.Warn("An answer is too long for gossip", "query", clean(q.Name), "bytes", len(body))
+					c.o.Logger.Warn("An answer is too long for gossip", "query", sanitize(q.Name), "bytes", len(body))
 				}
 				continue
 			}
 			if err := q.Respond(body); err != nil {
-				c.o.Logger.Debug("Cannot answer a query", "query", clean(q.Name), "error", err)
+				c.o.Logger.Debug("Cannot answer a query", "query", sanitize(q.Name), "error", err)
 			}
 		}
 	}

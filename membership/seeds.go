@@ -15,21 +15,21 @@ import (
 	"time"
 )
 
-// defaultPort is the cluster port of a seed that is named without one.
+// defaultPort is the default cluster port of a seed.
 const defaultPort = 6222
 
-// lookupTime bounds the resolution of one name.
-const lookupTime = 2 * time.Second
+// lookupTimeout is the timeout for resolving one seed.
+const lookupTimeout = 2 * time.Second
 
-// seed is where a member may be found.
+// seed is the parsed address of a possible member.
 type seed struct {
-	text string // as it was given
+	text string // the original text
 	host string // a name or an IP address
 	port uint16
 	srv  bool // host is the name of a SRV record
 }
 
-// parseSeed understands host, host:port, nats://host:port and srv://name.
+// parseSeed parses host, host:port, nats://host:port or srv://name.
 func parseSeed(text string) (seed, error) {
 	s := seed{text: text, port: defaultPort}
 	hostport := text
@@ -70,26 +70,25 @@ func parseSeed(text string) (seed, error) {
 	return s, nil
 }
 
-// SeedHost returns the host that an entry of [Options.Join] names, a name or an IP address. It is empty if the
-// entry is not the address of a seed.
+// SeedHost returns the host name or IP address of an entry of [Options.Join], or "" if the entry is invalid.
 func SeedHost(text string) string {
 	s, _ := parseSeed(text)
 	return s.host
 }
 
-// resolver looks names up. [net.Resolver] is one.
+// resolver is the part of [net.Resolver] that seeds use.
 type resolver interface {
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
-// resolve returns every address that a seed has now. That there is none is an error: a name that is empty
-// today may have addresses tomorrow.
+// resolve returns the current addresses of a seed. An empty result is an error, because the name may get
+// addresses later.
 func (s *seed) resolve(ctx context.Context, r resolver) ([]netip.AddrPort, error) {
 	if ip, err := netip.ParseAddr(s.host); err == nil && !s.srv {
 		return []netip.AddrPort{netip.AddrPortFrom(ip.Unmap(), s.port)}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if !s.srv {
 		return lookup(ctx, r, s.host, s.port)
@@ -126,21 +125,20 @@ func lookup(ctx context.Context, r resolver, host string, port uint16) ([]netip.
 	return list, err
 }
 
-// hintTime is how long an address that was learned elsewhere is tried, and peerTime one from the file of
-// peers.
-const hintTime, peerTime = 10 * time.Minute, time.Hour
+// hintTTL is how long an address from [Cluster.Hint] is tried. peerTTL is the same for the peers file.
+const hintTTL, peerTTL = 10 * time.Minute, time.Hour
 
-// mostHints bounds the addresses that were learned elsewhere.
-const mostHints = 256
+// maxHints limits the number of temporary seeds.
+const maxHints = 256
 
-// seeds are the addresses where members may be found.
+// seeds holds the configured seeds and the temporary ones, which are called hints.
 type seeds struct {
 	resolver resolver
 
-	mu    sync.Mutex // guards the rest
-	named []seed     // by somebody who runs the cluster; tried for ever
-	hints map[string]time.Time
-	found map[string]bool // addresses of named, as of when they were resolved last
+	mu         sync.Mutex // guards the fields below
+	configured []seed     // set by the operator; these never expire
+	hints      map[string]time.Time
+	resolved   map[string]bool // addresses of the configured seeds at the last lookup
 }
 
 // add adds a seed.
@@ -151,45 +149,45 @@ func (s *seeds) add(text string) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !slices.ContainsFunc(s.named, func(o seed) bool { return o.text == text }) {
-		s.named = append(s.named, n)
+	if !slices.ContainsFunc(s.configured, func(o seed) bool { return o.text == text }) {
+		s.configured = append(s.configured, n)
 	}
 	return nil
 }
 
-// remove forgets a seed.
+// remove removes a configured seed.
 func (s *seeds) remove(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.named = slices.DeleteFunc(s.named, func(o seed) bool { return o.text == text })
+	s.configured = slices.DeleteFunc(s.configured, func(o seed) bool { return o.text == text })
 }
 
-// hint adds an address, which is tried until then. It reports whether it is new.
-func (s *seeds) hint(addr string, until time.Time) bool {
+// addHint adds an address that expires at until. It reports whether the address is new.
+func (s *seeds) addHint(addr string, until time.Time) bool {
 	if _, err := netip.ParseAddrPort(addr); err != nil {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, ok := s.hints[addr]
-	if !ok && len(s.hints) >= mostHints {
+	if !ok && len(s.hints) >= maxHints {
 		return false
 	}
 	s.hints[addr] = until
 	return !ok
 }
 
-// unhint takes an address back that was learned elsewhere.
-func (s *seeds) unhint(addr string) {
+// removeHint removes a temporary seed.
+func (s *seeds) removeHint(addr string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.hints, addr)
 }
 
-// addresses returns all addresses as they are now, and what could not be resolved.
+// addresses drops expired hints, resolves the seeds, and returns all addresses and the lookup errors by seed.
 func (s *seeds) addresses(ctx context.Context, now time.Time) (list []string, errs map[string]error) {
 	s.mu.Lock()
-	named := slices.Clone(s.named)
+	configured := slices.Clone(s.configured)
 	for addr, until := range s.hints {
 		if now.After(until) {
 			delete(s.hints, addr)
@@ -200,7 +198,7 @@ func (s *seeds) addresses(ctx context.Context, now time.Time) (list []string, er
 	s.mu.Unlock()
 	errs = make(map[string]error)
 	found := make(map[string]bool)
-	for _, n := range named {
+	for _, n := range configured {
 		addrs, err := n.resolve(ctx, s.resolver)
 		if err != nil {
 			errs[n.text] = err
@@ -211,30 +209,31 @@ func (s *seeds) addresses(ctx context.Context, now time.Time) (list []string, er
 		}
 	}
 	s.mu.Lock()
-	s.found = found
+	s.resolved = found
 	s.mu.Unlock()
 	slices.Sort(list)
 	return slices.Compact(list), errs
 }
 
-// isNamed reports whether an address is one of a seed that somebody has named.
-func (s *seeds) isNamed(addr string) bool {
+// isConfigured reports whether addr belongs to a configured seed.
+func (s *seeds) isConfigured(addr string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.found[addr]
+	return s.resolved[addr]
 }
 
-// areAll reports whether every address that the named seeds have had last is one for which is returns true, and there is one.
-func (s *seeds) areAll(is func(addr string) bool) bool {
+// allResolved reports whether the last lookup of the configured seeds found addresses and all of them satisfy
+// match.
+func (s *seeds) allResolved(match func(addr string) bool) bool {
 	s.mu.Lock()
-	found := slices.Collect(maps.Keys(s.found))
+	found := slices.Collect(maps.Keys(s.resolved))
 	s.mu.Unlock()
-	return len(found) > 0 && !slices.ContainsFunc(found, func(addr string) bool { return !is(addr) })
+	return len(found) > 0 && !slices.ContainsFunc(found, func(addr string) bool { return !match(addr) })
 }
 
-// none reports whether there is nothing to try.
-func (s *seeds) none() bool {
+// isEmpty reports whether there are neither configured seeds nor hints.
+func (s *seeds) isEmpty() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.named) == 0 && len(s.hints) == 0
+	return len(s.configured) == 0 && len(s.hints) == 0
 }

@@ -12,51 +12,50 @@ import (
 	"unicode/utf8"
 )
 
-// What a member says of itself travels as a map of short strings, its tags, with every piece of news about
-// it and in every exact comparison. The map must fit 512 bytes encoded, and a packet holds the fewer news
-// the longer it is, so the keys of this package are one letter each. Keys of two letters and more are for
-// the caller.
+// A member describes itself with tags, a map of short strings that is part of every alive message and every
+// full sync. The encoded map must fit in 512 bytes, and longer tags mean fewer messages per packet. So this
+// package uses one-letter keys. Longer keys belong to the caller.
 const (
 	tagName     = "n"
-	tagNameless = "g" // there if nobody has configured the name
-	tagCluster  = "c" // preceded by '~' if nobody has configured it
+	tagNameless = "g" // present if the name is generated
+	tagCluster  = "c" // prefixed with '~' unless the name is configured
 	tagVersion  = "v"
-	tagProtocol = "p" // the range of versions of these tags and queries, "1-2"
+	tagProtocol = "p" // supported versions of tags and queries, such as "1-2"
 	tagState    = "s" // one of stateLetters
-	tagRoute    = "r" // ":port" is at the member's own IP address
+	tagRoute    = "r" // ":port" stands for the member's gossip IP address
 	tagClient   = "u"
 	tagMonitor  = "m"
 	tagBoot     = "b" // milliseconds since 1970, base 36
 	tagRing     = "k" // generation of the member's keys, base 36
 )
 
-// Versions of what members tell each other that this build understands.
+// The range of tag and query versions that this build supports.
 const protocolMin, protocolMax = 1, 1
 
 const (
-	// startTags is how long tags may be at the start, in bytes. It leaves room for those that are set
-	// later, and for those that a newer version will add.
-	startTags = 400
-	// mostTags is how long they may ever be: memberlist's limit is 512.
-	mostTags = 500
-	// longestValue is the longest value of a caller's tag, and longestKey of its key.
-	longestValue, longestKey = 64, 8
+	// maxInitialTagsSize limits the encoded tags at startup, in bytes. It leaves space for tags that are set
+	// later or added by a newer version.
+	maxInitialTagsSize = 400
+	// maxTagsSize limits the encoded tags at any time. memberlist's limit is 512.
+	maxTagsSize = 500
+	// maxTagValue and maxTagKey limit the lengths in a caller's tag.
+	maxTagValue, maxTagKey = 64, 8
 )
 
-// caps are the longest values of this package's tags.
-var caps = map[string]int{
+// maxTagLengths limits the value of each of this package's tags.
+var maxTagLengths = map[string]int{
 	tagName: 64, tagNameless: 1, tagCluster: 64, tagVersion: 24, tagProtocol: 8, tagState: 1,
 	tagRoute: 72, tagClient: 72, tagMonitor: 72, tagBoot: 13, tagRing: 13,
 }
 
-// tagNames are what these tags are called in messages.
+// tagNames holds the names of the tags for error messages.
 var tagNames = map[string]string{
-	tagName: "server name", tagNameless: "mark of a server without a name", tagCluster: "cluster name", tagVersion: "version", tagProtocol: "protocol range",
+	tagName: "server name", tagNameless: "generated-name flag", tagCluster: "cluster name", tagVersion: "version", tagProtocol: "protocol range",
 	tagState: "state", tagRoute: "route address", tagClient: "client address", tagMonitor: "monitor address",
 	tagBoot: "boot time", tagRing: "key generation",
 }
 
-// tagLabel says which tag that is.
+// tagLabel returns the name of a tag for an error message.
 func tagLabel(key string) string {
 	if name := tagNames[key]; name != "" {
 		return name
@@ -64,7 +63,8 @@ func tagLabel(key string) string {
 	return "tag " + strconv.Quote(key)
 }
 
-// tagSize is how many bytes tags take: a byte in front, and a msgpack map. It may be a few too many.
+// tagSize returns the encoded size of tags: one marker byte and a msgpack map. It may overestimate by a few
+// bytes.
 func tagSize(tags map[string]string) int {
 	size := 1 + 3
 	for k, v := range tags {
@@ -80,41 +80,40 @@ func textSize(s string) int {
 	return 3 + len(s)
 }
 
-// checkTags says why tags may not be gossiped, if so: one is too long for itself, or all are too long
-// together.
-func checkTags(tags map[string]string, most int) error {
+// checkTags returns an error if one tag is too long or the encoded tags exceed maxSize.
+func checkTags(tags map[string]string, maxSize int) error {
 	for k, v := range tags {
-		if limit, ok := caps[k]; ok && len(v) > limit {
+		if limit, ok := maxTagLengths[k]; ok && len(v) > limit {
 			return fmt.Errorf("the %s is %d bytes long, %d are allowed: %q", tagLabel(k), len(v), limit, v)
 		}
 	}
-	if size := tagSize(tags); size > most {
+	if size := tagSize(tags); size > maxSize {
 		longest := ""
 		for k, v := range tags {
 			if longest == "" || len(v) > len(tags[longest]) || len(v) == len(tags[longest]) && k < longest {
 				longest = k
 			}
 		}
-		return fmt.Errorf("what this server tells of itself takes %d bytes, %d are allowed; the longest is the %s: %q",
-			size, most, tagLabel(longest), tags[longest])
+		return fmt.Errorf("this server's gossip tags take %d bytes, %d are allowed; the longest is the %s: %q",
+			size, maxSize, tagLabel(longest), tags[longest])
 	}
 	return nil
 }
 
-// checkTag says why the caller may not set a tag, if so.
+// checkTag validates a caller's tag.
 func checkTag(key, value string) error {
 	switch {
-	case len(key) < 2 || len(key) > longestKey:
-		return fmt.Errorf("the key of a tag has 2 to %d letters, not %q", longestKey, key)
-	case len(value) > longestValue:
-		return fmt.Errorf("tag %q is %d bytes long, %d are allowed", key, len(value), longestValue)
+	case len(key) < 2 || len(key) > maxTagKey:
+		return fmt.Errorf("the key of a tag has 2 to %d letters, not %q", maxTagKey, key)
+	case len(value) > maxTagValue:
+		return fmt.Errorf("tag %q is %d bytes long, %d are allowed", key, len(value), maxTagValue)
 	case !printable(key) || !printable(value):
 		return fmt.Errorf("tag %q has characters that cannot be printed", key)
 	}
 	return nil
 }
 
-// encodeCluster is the tag of a cluster's name.
+// encodeCluster returns the tag value for a cluster name.
 func encodeCluster(name string, fixed bool) string {
 	if fixed {
 		return name
@@ -122,16 +121,16 @@ func encodeCluster(name string, fixed bool) string {
 	return "~" + name
 }
 
-// encodeTime is the tag of a time.
+// encodeTime returns the tag value for a time.
 func encodeTime(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 36) }
 
-// decodeTags fills in what a member says of itself, whose gossip address is at. The error says which tag
-// makes no sense. It trusts nothing: whoever can send a packet may have written them.
+// decodeTags fills in m from the tags of the member at the gossip address at. An error names the invalid tag.
+// Tags are untrusted input: anyone who can send a packet may have written them.
 func decodeTags(tags map[string]string, at netip.AddrPort, m *Member) error {
 	for k, v := range tags {
-		limit, ok := caps[k]
+		limit, ok := maxTagLengths[k]
 		if !ok {
-			limit = mostTags
+			limit = maxTagsSize
 		}
 		if len(v) > limit {
 			return fmt.Errorf("%s is %d bytes long", tagLabel(k), len(v))
@@ -161,7 +160,7 @@ func decodeTags(tags map[string]string, at netip.AddrPort, m *Member) error {
 		}
 		m.Boot = time.UnixMilli(ms)
 	}
-	if m.Name == m.ID { // so older versions call a server without a name
+	if m.Name == m.ID { // older versions use the ID as the default name
 		m.Name, m.Nameless = cmp.Or(m.Client, m.Route), true
 	}
 	m.ring = 0
@@ -184,7 +183,7 @@ func decodeTags(tags map[string]string, at netip.AddrPort, m *Member) error {
 	return nil
 }
 
-// decodeAddress returns host:port for the tag of an address.
+// decodeAddress returns the host:port in an address tag. The host defaults to ip.
 func decodeAddress(tag string, ip netip.Addr) (string, error) {
 	if tag == "" {
 		return "", nil
@@ -194,13 +193,13 @@ func decodeAddress(tag string, ip netip.Addr) (string, error) {
 		return "", fmt.Errorf("it is not host:port")
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return "", fmt.Errorf("port %q is not one", port)
+		return "", fmt.Errorf("port %q is invalid", port)
 	}
 	if host == "" {
 		host = ip.Unmap().String()
 	}
 	if strings.ContainsAny(host, " /@?#%\"'\\<>") {
-		return "", fmt.Errorf("host %q is not one", host)
+		return "", fmt.Errorf("host %q is invalid", host)
 	}
 	return net.JoinHostPort(host, port), nil
 }
@@ -211,7 +210,7 @@ func decodeRange(tag string) (low, high int, err error) {
 	low, err1 := strconv.Atoi(a)
 	high, err2 := strconv.Atoi(b)
 	if !ok || err1 != nil || err2 != nil || low < 1 || high < low {
-		return 0, 0, fmt.Errorf("protocol range %q makes no sense", tag)
+		return 0, 0, fmt.Errorf("protocol range %q is invalid", tag)
 	}
 	return low, high, nil
 }

@@ -17,71 +17,71 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// label is in front of every packet and every stream of gossip, whatever the cluster is called: what
-// belongs to another program is dropped before anything looks at it, and clusters can tell each other why
-// they do not fit together. It changes with [Version].
+// label prefixes every gossip packet and stream, so that traffic from other programs is dropped before it is
+// parsed. It does not include the cluster name, so mismatched clusters can report why they refuse each other.
+// It changes with [Version].
 const label = "shoal2"
 
-// labelHeader is how memberlist writes the label: a mark, the length, and the text.
+// labelHeader is memberlist's encoding of the label: a marker, the length and the text.
 var labelHeader = append([]byte{244, byte(len(label))}, label...)
 
 const (
-	// packetBacklog is how many packets may wait for memberlist. What comes then is dropped, as the
-	// kernel would.
+	// packetBacklog is the capacity of the packet queue to memberlist. Further packets are dropped, as in the
+	// kernel.
 	packetBacklog = 512
-	// longestPacket is the longest packet that a member can have sent: gossip fits one frame, the answer
-	// to a query is little more than a kilobyte.
-	longestPacket = 2048
-	// foreignTime is how long a server that does not gossip with this one is left alone.
-	foreignTime = time.Minute
-	// streamPatience is how long the first bytes of a stream may take.
-	streamPatience = 5 * time.Second
+	// maxPacketSize limits incoming packets. Gossip fits in one frame, and a query response is little more
+	// than a kilobyte.
+	maxPacketSize = 2048
+	// foreignRetryDelay is the delay before retrying a server that does not gossip with this one.
+	foreignRetryDelay = time.Minute
+	// ioTimeout is the timeout for the first bytes of a stream, and for dialing and writing to a tunnel.
+	ioTimeout = 5 * time.Second
 )
 
-var errShut = errors.New("gossip has stopped")
+var errStopped = errors.New("gossip has stopped")
 
-// transport carries memberlist's packets and streams over sockets that belong to the caller. Packets go
-// over UDP, and over a stream to members that UDP does not reach (see pipes).
+// transport carries memberlist's packets and streams over the caller's sockets. Packets use UDP, or a stream
+// if UDP does not reach the member (see tunnels).
 type transport struct {
-	self    netip.AddrPort
-	udp     net.PacketConn // nil if there is none
-	dial    func(ctx context.Context, addr string, named bool) (net.Conn, error)
-	named   func(addr string) bool // whether it is the address of a seed that somebody has named
-	keys    func() [][]byte        // that open gossip, none if it is not sealed
-	journal *journal
-	offers  func(nc net.Conn) // serves a stream that brings keys
-	log     *slog.Logger
-	limit   *limiter
-	pipes   *pipes
-	sources sources
+	self        netip.AddrPort
+	udp         net.PacketConn // nil if there is none
+	dial        func(ctx context.Context, addr string, configured bool) (net.Conn, error)
+	isSeed      func(addr string) bool // reports whether addr is a configured seed
+	keys        func() [][]byte        // returns the gossip keys; none if gossip is unencrypted
+	inspector   *inspector
+	serveOffer  func(nc net.Conn) // serves a stream that carries a key offer
+	log         *slog.Logger
+	limit       *limiter
+	tunnels     *tunnels
+	streamLimit streamLimiter
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	refused atomic.Uint64 // packets and streams that are not ours
+	refused atomic.Uint64 // number of refused packets and streams
 
-	ctx  context.Context // ends when the transport does
+	ctx  context.Context // canceled by Shutdown
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	mu      sync.Mutex           // guards the rest
-	shut    bool                 // no more goroutines are started
-	conns   map[*stream]bool     // open streams, of either direction
-	dialled map[string]string    // local address of a stream of ours -> the address that was dialled
-	own     map[string]struct{}  // addresses that turned out to be this node's own
-	foreign map[string]time.Time // addresses of servers that do not gossip with this one, and when to ask again
+	mu      sync.Mutex           // guards the fields below
+	closed  bool                 // no more goroutines are started
+	conns   map[*stream]bool     // open streams, inbound and outbound
+	dialled map[string]string    // dialed address of each outbound stream, by its local address
+	own     map[string]struct{}  // addresses that lead to this node
+	foreign map[string]time.Time // retry times of servers that do not gossip with this one, by address
 }
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
-func newTransport(o *Options, j *journal, limit *limiter) *transport {
+func newTransport(o *Options, in *inspector, limit *limiter) *transport {
 	t := &transport{
-		self: o.Advertise, udp: o.Packets, dial: o.Dial, journal: j, log: o.Logger, limit: limit,
+		self: o.Advertise, udp: o.Packets, dial: o.Dial, inspector: in, log: o.Logger, limit: limit,
 		packets: make(chan *memberlist.Packet, packetBacklog), streams: make(chan net.Conn),
 		conns: make(map[*stream]bool), dialled: make(map[string]string), own: make(map[string]struct{}),
 		foreign: make(map[string]time.Time),
 	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
-	t.pipes = newPipes(t)
+	t.tunnels = newTunnels(t)
 	if t.udp != nil {
 		t.wg.Go(t.receive)
 	}
@@ -107,18 +107,18 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 // WriteToAddress implements memberlist's NodeAwareTransport. It never waits for a stream.
 func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	now := time.Now()
-	t.journal.sent(b, now)
+	t.inspector.sent(b, now)
 	to, err := netip.ParseAddrPort(a.Addr)
 	if err != nil {
 		return now, err
 	}
 	to = netip.AddrPortFrom(to.Addr().Unmap(), to.Port())
-	if to == t.self { // an answer to a question of our own
+	if to == t.self { // for example, the response to this node's own query
 		t.deliver(bytes.Clone(b), net.UDPAddrFromAddrPort(to), now)
 		return now, nil
 	}
-	if t.udp == nil || t.pipes.wanted(a.Addr, now) {
-		t.pipes.send(a.Addr, b)
+	if t.udp == nil || t.tunnels.use(a.Addr, now) {
+		t.tunnels.send(a.Addr, b)
 		return time.Now(), nil
 	}
 	_, err = t.udp.WriteTo(b, net.UDPAddrFromAddrPort(to))
@@ -133,15 +133,15 @@ func (t *transport) deliver(b []byte, from net.Addr, at time.Time) {
 	}
 }
 
-// belongs reports whether a packet comes from a member, as far as can be told by the key that it is sealed
-// with, and reads what it says.
-func (t *transport) belongs(b []byte, from net.Addr, at time.Time) bool {
-	if len(b) > longestPacket || !bytes.HasPrefix(b, labelHeader) {
+// admitPacket checks a packet's size, label and key, passes it to the inspector, and reports whether to
+// deliver it.
+func (t *transport) admitPacket(b []byte, from net.Addr, at time.Time) bool {
+	if len(b) > maxPacketSize || !bytes.HasPrefix(b, labelHeader) {
 		t.refuse("packets that are not gossip", from)
 		return false
 	}
-	if err := t.journal.received(b, at); err != nil {
-		t.refuse("packets of gossip: "+err.Error(), from)
+	if err := t.inspector.received(b, at); err != nil {
+		t.refuse("gossip packets: "+err.Error(), from)
 		return false
 	}
 	return true
@@ -158,7 +158,7 @@ func (t *transport) receive() {
 		case t.ctx.Err() != nil:
 			return
 		case err != nil:
-			// An error of one packet, or for good: the caller has closed the socket too early.
+			// The error affects only one packet, unless the caller has closed the socket too early.
 			if errors.Is(err, net.ErrClosed) {
 				t.log.Error("The socket for gossip packets was closed", "error", err)
 				return
@@ -172,13 +172,13 @@ func (t *transport) receive() {
 			continue
 		}
 		pause = time.Millisecond
-		if t.belongs(buf[:n], from, now) {
+		if t.admitPacket(buf[:n], from, now) {
 			t.deliver(bytes.Clone(buf[:n]), from, now)
 		}
 	}
 }
 
-// refuse counts something that is not for us, and logs the first and then one a while.
+// refuse counts refused input and logs a rate-limited warning.
 func (t *transport) refuse(what string, from net.Addr) {
 	t.refused.Add(1)
 	if held, ok := t.limit.allow(what, time.Now()); ok {
@@ -195,9 +195,9 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	nc, err := t.dial(ctx, a.Addr, t.named(a.Addr))
+	nc, err := t.dial(ctx, a.Addr, t.isSeed(a.Addr))
 	if errors.Is(err, ErrNoGossip) {
-		t.noteForeign(a.Addr, time.Now())
+		t.markForeign(a.Addr, time.Now())
 	}
 	if err != nil {
 		return nil, err
@@ -205,10 +205,10 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	s := &stream{Conn: nc, t: t, local: nc.LocalAddr().String()}
 	if !t.add(s, a.Addr) {
 		nc.Close()
-		return nil, errShut
+		return nil, errStopped
 	}
 	_ = s.SetDeadline(time.Now().Add(timeout))
-	if err := s.showKeys(t.keys()); err != nil {
+	if err := s.dialHandshake(t.keys()); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -216,20 +216,20 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	return s, nil
 }
 
-// accept takes a stream that somebody has opened to this node. It calls proved when the other side has shown
-// that it has a key of gossip.
+// accept serves an inbound stream in a new goroutine. It calls proved once the peer has proved that it has a
+// gossip key.
 func (t *transport) accept(nc net.Conn, proved func()) {
 	s := &stream{Conn: nc, t: t, inbound: true}
-	if !t.add(s, "") || !t.start(func() { t.serve(s, proved) }) {
+	if !t.add(s, "") || !t.spawn(func() { t.serve(s, proved) }) {
 		s.Close()
 	}
 }
 
-// add notes an open stream. It reports whether there may be one more.
+// add registers an open stream. It returns false after Shutdown.
 func (t *transport) add(s *stream, dialled string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.shut {
+	if t.closed {
 		return false
 	}
 	t.conns[s] = true
@@ -239,25 +239,25 @@ func (t *transport) add(s *stream, dialled string) bool {
 	return true
 }
 
-// noteForeign notes that the server at an address does not gossip with this one.
-func (t *transport) noteForeign(addr string, now time.Time) {
+// markForeign records that the server at addr does not gossip with this one.
+func (t *transport) markForeign(addr string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.foreign) >= mostMembers {
+	if len(t.foreign) >= maxMembers {
 		clear(t.foreign)
 	}
-	t.foreign[addr] = now.Add(foreignTime)
+	t.foreign[addr] = now.Add(foreignRetryDelay)
 }
 
-// isForeign reports whether the server at an address does not gossip with this one, as it was a while ago.
+// isForeign reports whether addr was marked as foreign within the last foreignRetryDelay.
 func (t *transport) isForeign(addr string, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return now.Before(t.foreign[addr])
 }
 
-// forgetForeign notes that a server that gossips is now at an address. It reports whether that is news.
-func (t *transport) forgetForeign(addr string) bool {
+// clearForeign undoes markForeign and reports whether addr was marked.
+func (t *transport) clearForeign(addr string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_, ok := t.foreign[addr]
@@ -265,12 +265,12 @@ func (t *transport) forgetForeign(addr string) bool {
 	return ok
 }
 
-// serve finds out what a stream is for from its first bytes, and gives it to whom it concerns.
+// serve runs the handshake on an inbound stream and then dispatches the stream by its first bytes.
 func (t *transport) serve(s *stream, proved func()) {
-	_ = s.SetDeadline(time.Now().Add(streamPatience))
+	_ = s.SetDeadline(time.Now().Add(ioTimeout))
 	keys := t.keys()
-	if err := s.checkKeys(keys); err != nil {
-		if !errors.Is(err, errSilent) {
+	if err := s.acceptHandshake(keys); err != nil {
+		if !errors.Is(err, errNoHandshake) {
 			t.refuse("gossip: "+err.Error(), s.RemoteAddr())
 		}
 		s.Close()
@@ -278,8 +278,8 @@ func (t *transport) serve(s *stream, proved func()) {
 	}
 	if len(keys) > 0 {
 		proved()
-	} else if !t.sources.allow(s.RemoteAddr(), time.Now()) {
-		t.refuse("streams of somebody who opens too many", s.RemoteAddr())
+	} else if !t.streamLimit.allow(s.RemoteAddr(), time.Now()) {
+		t.refuse("streams from an address that opens too many", s.RemoteAddr())
 		s.Close()
 		return
 	}
@@ -288,13 +288,13 @@ func (t *transport) serve(s *stream, proved func()) {
 		s.Close()
 		return
 	}
-	t.recognise(s)
+	t.detectSelf(s)
 	switch head[0] {
-	case pipeMark:
-		t.pipes.serve(s)
+	case tunnelMark:
+		t.tunnels.serve(s)
 		return
 	case offerMark:
-		t.offers(s)
+		t.serveOffer(s)
 		s.Close()
 		return
 	}
@@ -319,12 +319,12 @@ func (t *transport) serve(s *stream, proved func()) {
 	}
 }
 
-// recognise notes, if a stream is one that this node has opened itself, that the address it dialled leads
-// back to it. Nothing is sent on a stream before the transport has noted that it was dialled.
-func (t *transport) recognise(s *stream) {
+// detectSelf checks whether this node dialed the inbound stream s, and if so records the dialed address as
+// its own. An outbound stream is always registered before anything is sent on it.
+func (t *transport) detectSelf(s *stream) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if addr, ok := t.dialled[s.RemoteAddr().String()]; ok && len(t.own) < mostMembers {
+	if addr, ok := t.dialled[s.RemoteAddr().String()]; ok && len(t.own) < maxMembers {
 		t.own[addr] = struct{}{}
 	}
 }
@@ -337,10 +337,10 @@ func (t *transport) isOwn(addr string) bool {
 	return ok || addr == t.self.String()
 }
 
-// Shutdown implements memberlist's Transport. It returns when no goroutine of the transport is left.
+// Shutdown implements memberlist's Transport. It waits for all goroutines of the transport.
 func (t *transport) Shutdown() error {
 	t.mu.Lock()
-	t.shut = true
+	t.closed = true
 	conns := make([]*stream, 0, len(t.conns))
 	for s := range t.conns {
 		conns = append(conns, s)
@@ -351,7 +351,7 @@ func (t *transport) Shutdown() error {
 		s.Close()
 	}
 	if t.udp != nil {
-		// The socket is the caller's, so it is only woken up.
+		// The caller owns the socket, so only interrupt the read.
 		if err := t.udp.SetReadDeadline(time.Now()); err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, os.ErrClosed) {
 			t.log.Debug("Cannot stop reading gossip packets", "error", err)
 		}
@@ -360,13 +360,13 @@ func (t *transport) Shutdown() error {
 	return nil
 }
 
-// stream is a stream of gossip that the transport knows to be open.
+// stream is a gossip connection that the transport tracks until it is closed.
 type stream struct {
 	net.Conn
 	t       *transport
 	inbound bool
-	local   string // address, of a stream that was dialled
-	unread  []byte // was read to find out what the stream is for
+	local   string // local address of an outbound stream
+	unread  []byte // bytes consumed by serve, which Read returns first
 	once    sync.Once
 }
 
@@ -391,5 +391,16 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// String is what memberlist shows of a stream.
+// String returns the remote address, for memberlist's log.
 func (s *stream) String() string { return fmt.Sprint(s.RemoteAddr()) }
+
+// spawn runs f in a goroutine that Shutdown waits for. After Shutdown it does nothing and returns false.
+func (t *transport) spawn(f func()) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
+		return false
+	}
+	t.wg.Go(f)
+	return true
+}

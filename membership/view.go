@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// view is what this node believes about all members. Whoever reads it gets the last list that was
-// published, without a lock; whoever learns something changes the map and publishes a new list.
+// view is this node's table of members. Readers load the latest snapshot without locking. Writers update the
+// map and publish a new snapshot.
 type view struct {
-	changed chan struct{}            // capacity 1: there is a list that nobody has fetched
-	list    atomic.Pointer[[]Member] // all that the library knows
-	latest  atomic.Pointer[[]Member] // those whose place no other one has taken
+	changed chan struct{}            // signals a new snapshot; capacity 1
+	list    atomic.Pointer[[]Member] // all members that serf knows
+	latest  atomic.Pointer[[]Member] // list without the superseded members
 
-	mu   sync.Mutex // guards the rest. Nothing is called while it is held
+	mu   sync.Mutex // guards the fields below; serf is never called while it is held
 	byID map[string]*Member
 	revs map[string]uint64 // number of the last event of each member
 	rev  uint64            // number of the last event
@@ -29,7 +29,7 @@ func newView() *view {
 	return v
 }
 
-// members returns the last list, ordered by ID. It must not be changed.
+// members returns the latest snapshot, sorted by ID. It must not be modified.
 func (v *view) members() []Member { return *v.list.Load() }
 
 // member returns the member with that ID.
@@ -42,41 +42,41 @@ func (v *view) member(id string) (Member, bool) {
 	return list[i], true
 }
 
-// kind is what has happened to a member.
-type kind uint8
+// eventKind is the type of a member event.
+type eventKind uint8
 
 const (
-	joined  kind = iota // it is there, or there again
-	updated             // it says something else of itself
-	left                // it has said goodbye
-	failed              // it has not answered for too long
-	reaped              // it is forgotten
+	joined  eventKind = iota // the member joined or rejoined
+	updated                  // its tags changed
+	left                     // it announced its leave
+	failed                   // it stopped responding
+	reaped                   // it was removed from the list
 )
 
-// event is something that has happened to a member; m is how it was described.
+// event is a change to the member m.
 type event struct {
-	kind kind
+	kind eventKind
 	m    Member
 }
 
-// apply notes events, and publishes the outcome if it differs from what was known.
+// apply records events and publishes a snapshot if anything changed.
 func (v *view) apply(now time.Time, events ...event) {
 	v.mu.Lock()
-	news := false
+	changed := false
 	for _, e := range events {
-		news = v.note(now, e) || news
+		changed = v.record(now, e) || changed
 	}
-	if news {
+	if changed {
 		v.publish()
 	}
 	v.mu.Unlock()
-	if news {
+	if changed {
 		v.signal()
 	}
 }
 
-// note notes an event, and reports whether it changed anything.
-func (v *view) note(now time.Time, e event) bool {
+// record applies one event and reports whether it changed anything. The caller holds mu.
+func (v *view) record(now time.Time, e event) bool {
 	old := v.byID[e.m.ID]
 	v.rev++
 	v.revs[e.m.ID] = v.rev
@@ -89,65 +89,65 @@ func (v *view) note(now time.Time, e event) bool {
 	m.Since = now
 	if old != nil {
 		m.Liveness, m.Since, m.Incarnation, m.RTT = old.Liveness, old.Since, old.Incarnation, old.RTT
-		m.answered, m.goodbye, m.found, m.heard = old.answered, old.goodbye, old.found, old.heard
+		m.minSuspect, m.leaving, m.locallyDead, m.lastResponse = old.minSuspect, old.leaving, old.locallyDead, old.lastResponse
 	}
 	if e.kind != updated {
-		m.found = false
+		m.locallyDead = false
 	}
 	to := m.Liveness
 	switch e.kind {
 	case joined:
-		// It is an event only after failing or leaving, so a suspicion is older than it.
-		to, m.goodbye = Alive, false
-		v.bury(now, &m)
+		// A known member rejoins only after failing or leaving, so any suspicion is outdated.
+		to, m.leaving = Alive, false
+		v.failPredecessors(now, &m)
 	case left:
 		to = Left
 	case failed:
 		to = Failed
-		if m.goodbye {
+		if m.leaving {
 			to = Left
 		}
 	}
 	if to != m.Liveness {
 		m.Liveness, m.Since = to, now
 	}
-	news := old == nil || !old.sameNews(&m)
+	changed := old == nil || !old.equivalent(&m)
 	v.byID[m.ID] = &m
-	return news
+	return changed
 }
 
-// bury notes that the member which had the address of a new one before it is dead. The caller holds mu.
-func (v *view) bury(now time.Time, m *Member) {
+// failPredecessors marks older members at the address of m as dead. The caller holds mu.
+func (v *view) failPredecessors(now time.Time, m *Member) {
 	for _, old := range v.byID {
 		if old.ID != m.ID && old.Gossip == m.Gossip && m.Boot.After(old.Boot) {
-			old.dies(now)
+			old.markDead(now)
 		}
 	}
 }
 
-// dies notes that this node has found out that a member is dead, and reports whether that is news.
-func (m *Member) dies(now time.Time) bool {
+// markDead records a locally detected failure and reports whether the liveness changed.
+func (m *Member) markDead(now time.Time) bool {
 	if m.Self || !m.Lives() {
 		return false
 	}
-	m.Liveness, m.Since, m.found = Failed, now, true
-	if m.goodbye {
+	m.Liveness, m.Since, m.locallyDead = Failed, now, true
+	if m.leaving {
 		m.Liveness = Left
 	}
 	return true
 }
 
-// found notes that this node has found out that a member is dead.
-func (v *view) found(now time.Time, id string) {
-	v.doubt(id, func(m *Member) bool { return m.dies(now) })
+// markDead records that this node has detected a member's failure.
+func (v *view) markDead(now time.Time, id string) {
+	v.update(id, func(m *Member) bool { return m.markDead(now) })
 }
 
-// heard returns when a member has answered this node last.
-func (v *view) heard(id string) time.Time {
+// lastResponse returns the time of a member's last response to this node.
+func (v *view) lastResponse(id string) time.Time {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if m := v.byID[id]; m != nil {
-		return m.heard
+		return m.lastResponse
 	}
 	return time.Time{}
 }
@@ -159,12 +159,12 @@ func (v *view) revisions() map[string]uint64 {
 	return maps.Clone(v.revs)
 }
 
-// repair applies those events whose member has had no other since it had these revisions, and returns how
-// many.
+// repair applies the events of members whose revision still equals the one in since. It returns the number of
+// changes.
 func (v *view) repair(now time.Time, since map[string]uint64, events []event) (repaired int) {
 	v.mu.Lock()
 	for _, e := range events {
-		if v.revs[e.m.ID] == since[e.m.ID] && v.note(now, e) {
+		if v.revs[e.m.ID] == since[e.m.ID] && v.record(now, e) {
 			repaired++
 		}
 	}
@@ -178,14 +178,14 @@ func (v *view) repair(now time.Time, since map[string]uint64, events []event) (r
 	return repaired
 }
 
-// suspected notes that this node has begun to suspect a member, in the incarnation that it last knew.
+// suspected records that memberlist suspects the given incarnation of a member.
 func (v *view) suspected(now time.Time, id string, incarnation uint32) {
-	v.doubt(id, func(m *Member) bool {
-		if m.Self || incarnation < m.Incarnation || incarnation < m.answered {
+	v.update(id, func(m *Member) bool {
+		if m.Self || incarnation < m.Incarnation || incarnation < m.minSuspect {
 			return false
 		}
 		m.Incarnation = incarnation
-		if m.Liveness != Alive || m.goodbye {
+		if m.Liveness != Alive || m.leaving {
 			return false
 		}
 		m.Liveness, m.Since = Suspect, now
@@ -193,9 +193,9 @@ func (v *view) suspected(now time.Time, id string, incarnation uint32) {
 	})
 }
 
-// refuted notes that this node has heard a member in that incarnation.
-func (v *view) refuted(now time.Time, id string, incarnation uint32) {
-	v.doubt(id, func(m *Member) bool {
+// aliveSent records an outgoing alive message, which shows that memberlist has accepted the incarnation.
+func (v *view) aliveSent(now time.Time, id string, incarnation uint32) {
+	v.update(id, func(m *Member) bool {
 		if incarnation <= m.Incarnation {
 			return false
 		}
@@ -208,10 +208,10 @@ func (v *view) refuted(now time.Time, id string, incarnation uint32) {
 	})
 }
 
-// denied notes that somebody passes on that a member lives in that incarnation. It ends a suspicion of an
-// earlier one; what else is to be believed is for the library to say.
-func (v *view) denied(now time.Time, id string, incarnation uint32) {
-	v.doubt(id, func(m *Member) bool {
+// aliveReceived records an incoming alive message. It only ends the suspicion of an earlier incarnation; all
+// other decisions are left to memberlist.
+func (v *view) aliveReceived(now time.Time, id string, incarnation uint32) {
+	v.update(id, func(m *Member) bool {
 		if m.Liveness != Suspect || incarnation <= m.Incarnation {
 			return false
 		}
@@ -220,23 +220,23 @@ func (v *view) denied(now time.Time, id string, incarnation uint32) {
 	})
 }
 
-// answers notes that a member has answered this node that was suspected, or found dead. What is still passed on about
-// the incarnation that was suspected does not count any more.
-func (v *view) answers(now time.Time, id string) {
-	v.doubt(id, func(m *Member) bool {
-		m.heard = now
-		if m.Liveness != Suspect && !m.found {
+// responded records a member's response to a ping. That ends a suspicion or a locally detected failure. Later
+// gossip about the suspected incarnation is ignored.
+func (v *view) responded(now time.Time, id string) {
+	v.update(id, func(m *Member) bool {
+		m.lastResponse = now
+		if m.Liveness != Suspect && !m.locallyDead {
 			return false
 		}
-		m.Liveness, m.Since, m.answered, m.found = Alive, now, m.Incarnation+1, false
+		m.Liveness, m.Since, m.minSuspect, m.locallyDead = Alive, now, m.Incarnation+1, false
 		return true
 	})
 }
 
-// missed notes that a member has not answered this node's probe.
-func (v *view) missed(now time.Time, id string) {
-	v.doubt(id, func(m *Member) bool {
-		if m.Self || m.Liveness != Alive || m.goodbye {
+// probeFailed records that a member did not respond to this node's probe.
+func (v *view) probeFailed(now time.Time, id string) {
+	v.update(id, func(m *Member) bool {
+		if m.Self || m.Liveness != Alive || m.leaving {
 			return false
 		}
 		m.Liveness, m.Since = Suspect, now
@@ -244,24 +244,25 @@ func (v *view) missed(now time.Time, id string) {
 	})
 }
 
-// saidGoodbye notes that a member has said goodbye in that incarnation: it leaves, and does not fail.
-func (v *view) saidGoodbye(now time.Time, id string, incarnation uint32) {
-	v.doubt(id, func(m *Member) bool {
-		return incarnation >= m.Incarnation && m.leaves(now)
+// leaveGossiped records a leave message for the given incarnation. The member will count as left rather than
+// failed.
+func (v *view) leaveGossiped(now time.Time, id string, incarnation uint32) {
+	v.update(id, func(m *Member) bool {
+		return incarnation >= m.Incarnation && m.markLeaving(now)
 	})
 }
 
-// leaves is saidGoodbye for a member that has said so other than by gossip.
-func (v *view) leaves(now time.Time, id string) {
-	v.doubt(id, func(m *Member) bool { return m.leaves(now) })
+// markLeaving is like leaveGossiped for a leave that was announced outside gossip.
+func (v *view) markLeaving(now time.Time, id string) {
+	v.update(id, func(m *Member) bool { return m.markLeaving(now) })
 }
 
-// leaves notes that a member has said goodbye, and reports whether that changes its liveness.
-func (m *Member) leaves(now time.Time) bool {
+// markLeaving records that m has announced its leave, and reports whether the liveness changed.
+func (m *Member) markLeaving(now time.Time) bool {
 	if m.Self {
 		return false
 	}
-	m.goodbye = true
+	m.leaving = true
 	switch m.Liveness {
 	case Suspect:
 		m.Liveness = Alive
@@ -274,26 +275,26 @@ func (m *Member) leaves(now time.Time) bool {
 	return true
 }
 
-// doubt changes a member, and publishes it if change says so.
-func (v *view) doubt(id string, change func(*Member) bool) {
+// update calls change on a member and publishes a snapshot if change returns true.
+func (v *view) update(id string, change func(*Member) bool) {
 	v.mu.Lock()
 	m := v.byID[id]
-	news := m != nil && change(m)
-	if news {
+	changed := m != nil && change(m)
+	if changed {
 		v.publish()
 	}
 	v.mu.Unlock()
-	if news {
+	if changed {
 		v.signal()
 	}
 }
 
-// expire ends suspicions that are older than any can be, and returns how many: what ended them was
-// missed.
-func (v *view) expire(now time.Time, oldest time.Duration) (expired int) {
+// expire ends suspicions older than maxAge and returns their number. The messages that ended them must have
+// been missed.
+func (v *view) expire(now time.Time, maxAge time.Duration) (expired int) {
 	v.mu.Lock()
 	for _, m := range v.byID {
-		if m.Liveness == Suspect && now.Sub(m.Since) > oldest {
+		if m.Liveness == Suspect && now.Sub(m.Since) > maxAge {
 			m.Liveness, m.Since = Alive, now
 			expired++
 		}
@@ -308,8 +309,8 @@ func (v *view) expire(now time.Time, oldest time.Duration) (expired int) {
 	return expired
 }
 
-// measure fills in round trips. Nobody is woken for them.
-func (v *view) measure(rtt func(id string) time.Duration) {
+// updateRTTs updates the round-trip estimates without signaling a change.
+func (v *view) updateRTTs(rtt func(id string) time.Duration) {
 	times := make(map[string]time.Duration)
 	for _, m := range v.members() {
 		times[m.ID] = rtt(m.ID)
@@ -324,7 +325,7 @@ func (v *view) measure(rtt func(id string) time.Duration) {
 	v.publish()
 }
 
-// publish makes the map the list that is read. The caller holds mu.
+// publish stores a new snapshot of the map. The caller holds mu.
 func (v *view) publish() {
 	list := make([]Member, 0, len(v.byID))
 	for _, m := range v.byID {
@@ -334,7 +335,7 @@ func (v *view) publish() {
 	v.list.Store(&list)
 	latest := make([]Member, 0, len(list))
 	for i := range list {
-		if !superseded(&list[i], list) {
+		if !isSuperseded(&list[i], list) {
 			latest = append(latest, list[i])
 		}
 	}

@@ -10,12 +10,12 @@ import (
 
 func TestEventsBecomeLiveness(t *testing.T) {
 	type step struct {
-		kind kind
-		tags string // of the event
-		want string // liveness, "" if unknown
-		news bool
+		kind    eventKind
+		tags    string // the member's name in the event
+		want    string // liveness, "" if unknown
+		changed bool
 	}
-	suspected, refuted, goodbye, leaves, found, answers := kind(100), kind(101), kind(102), kind(103), kind(104), kind(105)
+	suspected, refuted, goodbye, leaves, found, answers := eventKind(100), eventKind(101), eventKind(102), eventKind(103), eventKind(104), eventKind(105)
 	for name, steps := range map[string][]step{
 		"life":               {{joined, "a", "alive", true}, {updated, "b", "alive", true}, {left, "b", "left", true}, {reaped, "b", "", true}},
 		"said twice":         {{joined, "a", "alive", true}, {joined, "a", "alive", false}, {updated, "a", "alive", false}},
@@ -30,7 +30,7 @@ func TestEventsBecomeLiveness(t *testing.T) {
 		"refuted":            {{joined, "a", "alive", true}, {suspected, "", "suspect", true}, {refuted, "", "alive", true}, {refuted, "", "alive", false}},
 		"update of suspect":  {{joined, "a", "alive", true}, {suspected, "", "suspect", true}, {updated, "b", "suspect", true}, {refuted, "", "alive", true}},
 		"found dead":         {{joined, "a", "alive", true}, {found, "", "failed", true}, {updated, "a", "failed", false}, {failed, "a", "failed", false}, {answers, "", "failed", false}},
-		"found in vain":      {{joined, "a", "alive", true}, {found, "", "failed", true}, {answers, "", "alive", true}, {answers, "", "alive", false}},
+		"wrongly found dead": {{joined, "a", "alive", true}, {found, "", "failed", true}, {answers, "", "alive", true}, {answers, "", "alive", false}},
 		"found gone":         {{joined, "a", "alive", true}, {leaves, "", "alive", false}, {found, "", "left", true}, {left, "a", "left", false}},
 		"unknown":            {{suspected, "", "", false}, {refuted, "", "", false}, {reaped, "", "", false}},
 		"update of unknown":  {{updated, "a", "alive", true}},
@@ -52,15 +52,15 @@ func TestEventsBecomeLiveness(t *testing.T) {
 				if before.Liveness == Suspect {
 					incarnation++
 				}
-				v.refuted(now, "x", incarnation)
+				v.aliveSent(now, "x", incarnation)
 			case goodbye:
-				v.saidGoodbye(now, "x", incarnation)
+				v.leaveGossiped(now, "x", incarnation)
 			case leaves:
-				v.leaves(now, "x")
+				v.markLeaving(now, "x")
 			case found:
-				v.found(now, "x")
+				v.markDead(now, "x")
 			case answers:
-				v.answers(now, "x")
+				v.responded(now, "x")
 			default:
 				v.apply(now, event{s.kind, Member{ID: "x", Name: s.tags}})
 			}
@@ -69,8 +69,8 @@ func TestEventsBecomeLiveness(t *testing.T) {
 			if ok {
 				got = m.Liveness.String()
 			}
-			if got != s.want || len(v.changed) > 0 != s.news {
-				t.Errorf("%s, step %d: %q, news %v", name, i, got, len(v.changed) > 0)
+			if got != s.want || len(v.changed) > 0 != s.changed {
+				t.Errorf("%s, step %d: %q, changed %v", name, i, got, len(v.changed) > 0)
 			}
 			if ok && (!knew || m.Liveness != before.Liveness) != m.Since.Equal(now) {
 				t.Errorf("%s, step %d: since %v", name, i, now.Sub(m.Since))
@@ -79,22 +79,22 @@ func TestEventsBecomeLiveness(t *testing.T) {
 	}
 }
 
-func TestOldRumoursAreNotBelieved(t *testing.T) {
+func TestOldIncarnationsAreIgnored(t *testing.T) {
 	v := newView()
 	now := time.Now()
 	v.apply(now, event{joined, Member{ID: "x"}}, event{joined, Member{ID: "me", Self: true}})
-	v.refuted(now, "x", 5)
+	v.aliveSent(now, "x", 5)
 	v.suspected(now, "x", 4)
 	v.suspected(now, "me", 9)
-	v.saidGoodbye(now, "x", 4)
-	v.saidGoodbye(now, "me", 9)
+	v.leaveGossiped(now, "x", 4)
+	v.leaveGossiped(now, "me", 9)
 	for _, m := range v.members() {
-		if m.Liveness != Alive || m.goodbye {
+		if m.Liveness != Alive || m.leaving {
 			t.Errorf("%+v", m)
 		}
 	}
 	v.suspected(now, "x", 5)
-	v.refuted(now, "x", 5) // the same news as before the suspicion
+	v.aliveSent(now, "x", 5) // the same incarnation does not refute the suspicion
 	if m, _ := v.member("x"); m.Liveness != Suspect || m.Incarnation != 5 {
 		t.Errorf("%+v", m)
 	}
@@ -106,7 +106,7 @@ func TestOldRumoursAreNotBelieved(t *testing.T) {
 	}
 }
 
-func TestRepairLeavesAloneWhatHasChanged(t *testing.T) {
+func TestRepairSkipsChangedMembers(t *testing.T) {
 	v := newView()
 	now := time.Now()
 	v.apply(now, event{joined, Member{ID: "a"}}, event{joined, Member{ID: "b"}})
@@ -122,7 +122,7 @@ func TestRepairLeavesAloneWhatHasChanged(t *testing.T) {
 	}
 }
 
-func TestEveryEventOfTheLibraryIsKnown(t *testing.T) {
+func TestAllSerfEventsAreTranslated(t *testing.T) {
 	c := &Cluster{queries: make(chan *serf.Query, 1)}
 	for _, typ := range []serf.EventType{serf.EventMemberJoin, serf.EventMemberLeave, serf.EventMemberFailed, serf.EventMemberUpdate, serf.EventMemberReap} {
 		batch := c.translate(nil, serf.MemberEvent{Type: typ, Members: []serf.Member{{Name: "x"}, {Name: "y"}}})
@@ -131,34 +131,35 @@ func TestEveryEventOfTheLibraryIsKnown(t *testing.T) {
 		}
 	}
 	if batch := c.translate(nil, serf.UserEvent{}); len(batch) != 0 {
-		t.Error("a user event is none of a member")
+		t.Error("a user event became a member event")
 	}
-	for range 3 { // more than there is room for
+	for range 3 { // more than the queue holds
 		c.translate(nil, new(serf.Query))
 	}
 }
 
-// TestAServerIsOneMember has a server crash twice, run again and stop: it counts once, as it was last.
-func TestAServerIsOneMember(t *testing.T) {
+// TestRestartedServerIsListedOnce starts a server three times; it crashes twice and then leaves. Only its
+// latest run is listed.
+func TestRestartedServerIsListedOnce(t *testing.T) {
 	c := &Cluster{view: newView()}
 	now := time.Now()
-	for i, end := range []kind{failed, failed, left} {
+	for i, end := range []eventKind{failed, failed, left} {
 		m := Member{ID: string(rune('c' - i)), Name: "n", Gossip: "1:1", Boot: now.Add(time.Duration(i) * time.Minute)}
-		for _, k := range []kind{joined, end} {
+		for _, k := range []eventKind{joined, end} {
 			c.view.apply(m.Boot.Add(time.Duration(k)), event{k, m})
-			want := map[kind]Liveness{joined: Alive, failed: Failed, left: Left}[k]
+			want := map[eventKind]Liveness{joined: Alive, failed: Failed, left: Left}[k]
 			if all := c.Members(); len(all) != 1 || all[0].ID != m.ID || all[0].Liveness != want {
 				t.Errorf("start %d, %v: %+v", i, want, all)
 			}
 		}
 	}
 	if all := c.view.members(); len(all) != 3 {
-		t.Errorf("the library is compared with %d members", len(all))
+		t.Errorf("the view has %d members, want 3", len(all))
 	}
 }
 
-// TestNewcomerAtAnAddress has a server be started again before gossip has found out that it had died.
-func TestNewcomerAtAnAddress(t *testing.T) {
+// TestNewMemberAtSameAddress restarts a server before gossip has detected its failure.
+func TestNewMemberAtSameAddress(t *testing.T) {
 	v := newView()
 	now := time.Now()
 	v.apply(now, event{joined, Member{ID: "old", Gossip: "1:1", Boot: now}}, event{joined, Member{ID: "other", Gossip: "1:2", Boot: now}})
@@ -186,12 +187,12 @@ func TestSuperseded(t *testing.T) {
 		"left before, as the name was taken": {Member{ID: "b", Name: "n", Gossip: "1:2", Boot: now.Add(1), Liveness: Left,
 			Since: now.Add(-1)}, false},
 	} {
-		if got := superseded(&old, []Member{old, tt.other}); got != tt.want {
+		if got := isSuperseded(&old, []Member{old, tt.other}); got != tt.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
 	old.Nameless = true
-	if superseded(&old, []Member{old, {ID: "b", Name: "n", Nameless: true, Gossip: "1:2", Boot: now.Add(1)}}) {
+	if isSuperseded(&old, []Member{old, {ID: "b", Name: "n", Nameless: true, Gossip: "1:2", Boot: now.Add(1)}}) {
 		t.Error("two hosts without a configured name may be called the same")
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-func TestSources(t *testing.T) {
-	var s sources
+func TestStreamLimiter(t *testing.T) {
+	var s streamLimiter
 	now := time.Now()
 	greedy, modest := &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1}, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1}
 	count := func(from net.Addr, now time.Time) (allowed int) {
@@ -34,10 +34,10 @@ func TestSources(t *testing.T) {
 			t.Errorf("%v after %v: %d streams, want %d", tt.from, tt.at, got, tt.want)
 		}
 	}
-	for i := range 2 * mostSources {
+	for i := range 2 * maxSources {
 		s.allow(&net.TCPAddr{IP: net.IPv4(11, 0, byte(i>>8), byte(i))}, now)
 	}
-	if len(s.byIP) > mostSources {
+	if len(s.byIP) > maxSources {
 		t.Errorf("%d addresses are remembered", len(s.byIP))
 	}
 }
