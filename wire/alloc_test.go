@@ -6,9 +6,8 @@ import (
 	"shoal/wire"
 )
 
-// Parsing and appending are the inner loop of the broker: whatever they allocate is garbage once
-// per message.
-func TestNothingIsAllocated(t *testing.T) {
+// Parsing and encoding are the broker's inner loop, so any allocation would create garbage for every message.
+func TestNoAllocations(t *testing.T) {
 	for _, c := range []struct {
 		p  wire.Parser
 		in string

@@ -5,15 +5,15 @@ import (
 	"fmt"
 )
 
-// maxSizeDigits is the longest size, weight or limit that is read.
+// maxSizeDigits limits the number of digits in a size, weight or limit.
 const maxSizeDigits = 9
 
-// line reads the arguments of an operation without payload into p.Op.
-func (p *Parser) line(args []byte) error {
+// lineArgs parses the arguments of an operation without payload into p.Op.
+func (p *Parser) lineArgs(args []byte) error {
 	op := &p.Op
 	switch op.Verb {
 	case Sub:
-		// Unlike those of the other verbs, these two take CR and LF for blanks.
+		// Unlike messages, SUB and UNSUB treat CR and LF as separators.
 		p.split(args, true)
 		switch len(p.args) {
 		case 2:
@@ -30,20 +30,20 @@ func (p *Parser) line(args []byte) error {
 			op.SID = p.args[0]
 		case 2:
 			op.SID = p.args[0]
-			op.Max, _ = parseSize(p.args[1]) // what is no number means at once
+			op.Max, _ = parseSize(p.args[1]) // an invalid limit unsubscribes immediately
 		default:
 			return badArguments(op.Verb, args, "want subscription ID, limit (optional)")
 		}
 	case RSub, RUnsub, LSub, LUnsub:
-		return p.interest(args)
+		return p.interestArgs(args)
 	case Info, Connect:
-		op.Arg = bytes.TrimRight(args, " \t") // servers write a blank behind the JSON of INFO
+		op.Arg = bytes.TrimRight(args, " \t") // servers write a space after the JSON of INFO
 	}
 	return nil
 }
 
-// interest reads the arguments of RS+, RS-, LS+ and LS-.
-func (p *Parser) interest(args []byte) error {
+// interestArgs parses the arguments of RS+, RS-, LS+ and LS-.
+func (p *Parser) interestArgs(args []byte) error {
 	op := &p.Op
 	p.split(args, true)
 	rest := p.args
@@ -68,7 +68,7 @@ func (p *Parser) interest(args []byte) error {
 		op.Max, _ = parseSize(rest[2])
 		op.Max = max(op.Max, 1)
 	case adds && len(rest) == 2 && bytes.HasSuffix(args, []byte(" ")):
-		// A nats-server whose permissions have changed leaves the weight out, but not the blank before it.
+		// After a permission change, nats-server omits the weight but keeps the space before it.
 		op.Subject, op.Queue, op.Max = rest[0], rest[1], 1
 	case !adds && len(rest) == 2:
 		op.Subject, op.Queue = rest[0], rest[1]
@@ -78,12 +78,12 @@ func (p *Parser) interest(args []byte) error {
 	return nil
 }
 
-// messageArgs reads the arguments of an operation with payload into p.Op and returns the size of
-// the payload. If the line may be repeated verbatim, it leaves what follows the subject in Tail.
+// messageArgs parses the arguments of a message into p.Op and returns the payload size. If the line can be
+// forwarded verbatim, it sets Tail to the arguments after the subject.
 func (p *Parser) messageArgs(args []byte, crlf bool) (size int, err error) {
 	op := &p.Op
 	if bytes.IndexByte(args, '\n') >= 0 || (op.Verb == Pub || op.Verb == HPub) && bytes.IndexByte(args, '\r') >= 0 {
-		// Nobody means this. Passed on, it would break a line for subscribers, and nats-server
+		// This is always a mistake. Forwarding it would corrupt the line for subscribers, and nats-server
 		// closes a route on which a subject begins with LF or a reply contains CR.
 		return 0, badArguments(op.Verb, args, "line end in an argument")
 	}
@@ -95,7 +95,7 @@ func (p *Parser) messageArgs(args []byte, crlf bool) (size int, err error) {
 	if op.HasHeaders() {
 		numbers = 2
 	}
-	// What is in front of the optional reply.
+	// The number of arguments before the optional reply.
 	fixed := 1
 	switch op.Verb {
 	case Msg, HMsg:
@@ -167,8 +167,7 @@ func (p *Parser) messageArgs(args []byte, crlf bool) (size int, err error) {
 	return size, nil
 }
 
-// split cuts line into tokens, left in p.args, and reports whether they are separated by single
-// spaces and by nothing else.
+// split stores the tokens of line in p.args, and reports whether only single spaces separate them.
 func (p *Parser) split(line []byte, crlfIsBlank bool) (single bool) {
 	p.args = p.args[:0]
 	single = true
@@ -208,14 +207,14 @@ func parseSize(b []byte) (n int, ok bool) {
 	return n, true
 }
 
-// badArguments says what is wrong with a line; the client is told nothing.
-func badArguments(verb Verb, args []byte, why string) *Error {
-	const shown = 64
+// badArguments returns an error for the log. It has no Reply, so the peer gets no -ERR.
+func badArguments(verb Verb, args []byte, reason string) *Error {
+	const maxQuoted = 64
 	if i := bytes.IndexByte(args, '\n'); i >= 0 {
 		args = args[:i]
 	}
-	if len(args) > shown {
-		args = args[:shown]
+	if len(args) > maxQuoted {
+		args = args[:maxQuoted]
 	}
-	return &Error{Reason: fmt.Sprintf("bad arguments of %s: %s: %q", verb, why, args)}
+	return &Error{Reason: fmt.Sprintf("bad arguments of %s: %s: %q", verb, reason, args)}
 }

@@ -17,7 +17,7 @@ func BenchmarkNext(b *testing.B) {
 	}{
 		{"PUB", client, "PUB foo.bar 16\r\n" + payload16},
 		{"PUB reply", client, "PUB foo.bar _INBOX.0123456789abcdef.1 16\r\n" + payload16},
-		{"PUB blanks", client, "PUB foo.bar  16\r\n" + payload16}, // what the fast path does not take
+		{"PUB blanks", client, "PUB foo.bar  16\r\n" + payload16}, // misses the fast path
 		{"HPUB", client, "HPUB foo.bar 22 38\r\nNATS/1.0\r\nFoo: bar\r\n\r\n" + payload16},
 		{"RMSG", route, "RMSG $G foo.bar 16\r\n" + payload16},
 		{"RMSG groups", route, "RMSG $G foo.bar | q1 q2 16\r\n" + payload16},
@@ -40,7 +40,7 @@ func BenchmarkNext(b *testing.B) {
 	}
 }
 
-// BenchmarkBuffer reads what one read of a busy socket brings.
+// BenchmarkBuffer parses a full read buffer of small messages.
 func BenchmarkBuffer(b *testing.B) {
 	line := []byte("PUB foo.bar 16\r\n" + payload16)
 	in := bytes.Repeat(line, 64<<10/len(line))

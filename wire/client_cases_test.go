@@ -2,7 +2,7 @@ package wire_test
 
 import "shoal/wire"
 
-// clientTranscripts are lines that a server must accept from a client, one verb after the other.
+// clientTranscripts holds valid client input, grouped by verb.
 var clientTranscripts = []transcript{
 	{name: "nothing", p: client},
 
@@ -20,19 +20,19 @@ var clientTranscripts = []transcript{
 		ops: list(`CONNECT arg="{\"verbose\":false}"`, `PING`)},
 	{name: "CONNECT without blank", p: client, in: "connect{}\r\n", ops: list(`CONNECT arg="{}"`)},
 	{name: "CONNECT with blanks", p: client, in: "CONNECT \t {} {} \t\n", ops: list(`CONNECT arg="{} {}"`)},
-	{name: "CONNECT with nothing", p: client, in: "CONNECT \r\n", ops: list(`CONNECT arg=""`)},
-	{name: "CONNECT and CRLF at once", p: client, in: "CONNECT\r\n", ops: list(`CONNECT arg=""`)},
-	{name: "CONNECT and LF at once", p: client, in: "CONNECT\n{}\r\n", ops: list(`CONNECT arg="\n{}"`)},
+	{name: "CONNECT without arguments", p: client, in: "CONNECT \r\n", ops: list(`CONNECT arg=""`)},
+	{name: "CONNECT directly followed by CRLF", p: client, in: "CONNECT\r\n", ops: list(`CONNECT arg=""`)},
+	{name: "CONNECT directly followed by LF", p: client, in: "CONNECT\n{}\r\n", ops: list(`CONNECT arg="\n{}"`)},
 	{name: "CONNECT and only LF", p: client, in: "CONNECT\n", left: 8},
 	{name: "CONNECT junk", p: client, in: "CONNECTx\r\n", ops: list(`CONNECT arg="x"`)},
 
 	{name: "INFO", p: client, in: "INFO {\"port\":1} \r\n", ops: list(`INFO arg="{\"port\":1}"`)},
 	{name: "INFO without blank", p: client, in: "info{}\n", ops: list(`INFO arg="{}"`)},
-	{name: "INFO and CRLF at once", p: client, in: "INFO\r\nPING\r\n", ops: list(`INFO arg=""`, `PING`)},
+	{name: "INFO directly followed by CRLF", p: client, in: "INFO\r\nPING\r\n", ops: list(`INFO arg=""`, `PING`)},
 
 	{name: "-ERR", p: client, in: "-ERR 'x y'\r\n", ops: list(`-ERR arg="'x y'"`)},
 	{name: "-err without quotes", p: client, in: "-err\tx \r\n", ops: list(`-ERR arg="x "`)},
-	{name: "-ERR with nothing", p: client, in: "-ERR \r\n", ops: list(`-ERR arg=""`)},
+	{name: "-ERR without arguments", p: client, in: "-ERR \r\n", ops: list(`-ERR arg=""`)},
 
 	{name: "SUB", p: client, in: "SUB a 1\r\n", ops: list(`SUB subj="a" sid="1"`)},
 	{name: "SUB with queue", p: client, in: "SUB a.> q.x* abc-1.x\r\n",
@@ -41,8 +41,8 @@ var clientTranscripts = []transcript{
 	{name: "SUB with odd bytes", p: client, in: "SUB \x00\xff* 1\r\n", ops: list(`SUB subj="\x00\xff*" sid="1"`)},
 	{name: "SUB with CR as blank", p: client, in: "SUB a\r1\nSUB a 1\rX\r\r\n",
 		ops: list(`SUB subj="a" sid="1"`, `SUB subj="a" sid="X" q="1"`)},
-	{name: "SUB behind LF", p: client, in: "SUB \nb 2\r\n", ops: list(`SUB subj="b" sid="2"`)},
-	{name: "SUB behind CR", p: client, in: "SUB \rb 2\r\n", ops: list(`SUB subj="b" sid="2"`)},
+	{name: "SUB after LF", p: client, in: "SUB \nb 2\r\n", ops: list(`SUB subj="b" sid="2"`)},
+	{name: "SUB after CR", p: client, in: "SUB \rb 2\r\n", ops: list(`SUB subj="b" sid="2"`)},
 
 	{name: "UNSUB", p: client, in: "UNSUB 1\r\nunsub x\n", ops: list(`UNSUB sid="1"`, `UNSUB sid="x"`)},
 	{name: "UNSUB with max", p: client, in: "UNSUB 1 5\r\nUNSUB\t1\t005 \r\n",
@@ -52,20 +52,20 @@ var clientTranscripts = []transcript{
 		ops: list(`UNSUB sid="1"`, `UNSUB sid="1"`, `UNSUB sid="1"`, `UNSUB sid="1"`, `UNSUB sid="1"`)},
 	{name: "UNSUB with long max", p: client, in: "UNSUB 1 999999999\r\nUNSUB 1 0000000001\r\n",
 		ops: list(`UNSUB sid="1" max=999999999`, `UNSUB sid="1"`)},
-	{name: "UNSUB behind LF", p: client, in: "UNSUB \n1\r\n", ops: list(`UNSUB sid="1"`)},
+	{name: "UNSUB after LF", p: client, in: "UNSUB \n1\r\n", ops: list(`UNSUB sid="1"`)},
 
 	{name: "PUB", p: client, in: "PUB a 2\r\nhi\r\n",
 		ops: list(`PUB subj="a" size="2" pay="hi" tail="2\r\nhi\r\n"`)},
 	{name: "PUB with reply", p: client, in: "PUB a.b r.1 2\r\nhi\r\n",
 		ops: list(`PUB subj="a.b" reply="r.1" size="2" pay="hi" tail="r.1 2\r\nhi\r\n"`)},
-	{name: "PUB of nothing", p: client, in: "PUB a 0\r\n\r\n",
+	{name: "PUB with empty payload", p: client, in: "PUB a 0\r\n\r\n",
 		ops: list(`PUB subj="a" size="0" pay="" tail="0\r\n\r\n"`)},
 	{name: "PUB with CRLF in payload", p: client, in: "PUB a 8\r\n\r\nPING\r\n\r\nPUB a 1\r\n\n\r\n",
 		ops: list(`PUB subj="a" size="8" pay="\r\nPING\r\n" tail="8\r\n\r\nPING\r\n\r\n"`,
 			`PUB subj="a" size="1" pay="\n" tail="1\r\n\n\r\n"`)},
 	{name: "PUB to any subject", p: client, in: "PUB .a..>*\x00\xff 0\r\n\r\n",
 		ops: list(`PUB subj=".a..>*\x00\xff" size="0" pay="" tail="0\r\n\r\n"`)},
-	{name: "PUB and what is there of the next", p: client, in: "PUB a 2\r\nhi\r\nPUB a 2\r\nhi\r",
+	{name: "PUB and a partial PUB", p: client, in: "PUB a 2\r\nhi\r\nPUB a 2\r\nhi\r",
 		ops: list(`PUB subj="a" size="2" pay="hi" tail="2\r\nhi\r\n"`), left: 12},
 	{name: "PUB after SUB", p: client, in: "SUB a q 1\r\nUNSUB 1 3\r\nPUB a 0\r\n\r\n",
 		ops: list(`SUB subj="a" sid="1" q="q"`, `UNSUB sid="1" max=3`, `PUB subj="a" size="0" pay="" tail="0\r\n\r\n"`)},
@@ -83,19 +83,19 @@ var clientTranscripts = []transcript{
 			`PUB subj="a" size="1" pay="x" tail="1\r\nx\r\n"`)},
 }
 
-// clientLineTranscripts are about blanks, line ends and the Tail that depends on them.
+// clientLineTranscripts covers whitespace, line endings and their effect on Tail.
 var clientLineTranscripts = []transcript{
-	{name: "bare LF everywhere but payload", p: client, in: "SUB a 1\nPUB a 2\nhi\r\nPING\n",
+	{name: "bare LF except after payload", p: client, in: "SUB a 1\nPUB a 2\nhi\r\nPING\n",
 		ops: list(`SUB subj="a" sid="1"`, `PUB subj="a" size="2" pay="hi"`, `PING`)},
 	{name: "PUB with blanks", p: client, in: "PUB  a\t \t2  \r\nhi\r\n", ops: list(`PUB subj="a" size="2" pay="hi"`)},
-	{name: "PUB with blanks behind the verb", p: client, in: "PUB   a 2\r\nhi\r\nPUB\ta 2\r\nhi\r\n",
+	{name: "PUB with blanks after the verb", p: client, in: "PUB   a 2\r\nhi\r\nPUB\ta 2\r\nhi\r\n",
 		ops: list(`PUB subj="a" size="2" pay="hi" tail="2\r\nhi\r\n"`, `PUB subj="a" size="2" pay="hi" tail="2\r\nhi\r\n"`)},
 	{name: "pub in mixed case", p: client, in: "pub a 2\r\nhi\r\nPuB a 2\r\nhi\r\n",
 		ops: list(`PUB subj="a" size="2" pay="hi" tail="2\r\nhi\r\n"`, `PUB subj="a" size="2" pay="hi" tail="2\r\nhi\r\n"`)},
 	{name: "PUB with two blanks before size", p: client, in: "PUB a  2\r\nhi\r\n", ops: list(`PUB subj="a" size="2" pay="hi"`)},
 	{name: "PUB with two blanks before reply", p: client, in: "PUB a  r 2\r\nhi\r\n",
 		ops: list(`PUB subj="a" reply="r" size="2" pay="hi"`)},
-	{name: "PUB with two blanks behind reply", p: client, in: "PUB a r  2\r\nhi\r\n",
+	{name: "PUB with two blanks after reply", p: client, in: "PUB a r  2\r\nhi\r\n",
 		ops: list(`PUB subj="a" reply="r" size="2" pay="hi"`)},
 	{name: "PUB with tab before size", p: client, in: "PUB a\t2\r\nhi\r\n", ops: list(`PUB subj="a" size="2" pay="hi"`)},
 	{name: "PUB with tab before reply", p: client, in: "PUB a\tr 2\r\nhi\r\nPUB a r\t2\r\nhi\r\n",
@@ -112,10 +112,10 @@ var clientLineTranscripts = []transcript{
 		ops: list(`HPUB subj="a" size="002" hdr=1 pay="hi" tail="01 002\r\nhi\r\n"`)},
 	{name: "PUB with zero in nine digits", p: client, in: "PUB a 000000000\r\n\r\n",
 		ops: list(`PUB subj="a" size="000000000" pay="" tail="000000000\r\n\r\n"`)},
-	{name: "verb cut off", p: client, in: "HPU", left: 3},
+	{name: "verb truncated", p: client, in: "HPU", left: 3},
 	{name: "verb without blank yet", p: client, in: "SUB", left: 3},
-	{name: "nothing behind the blanks yet", p: client, in: "SUB \t ", left: 6},
+	{name: "nothing after the blanks yet", p: client, in: "SUB \t ", left: 6},
 	{name: "first byte of the arguments is LF", p: client, in: "SUB \n", left: 5},
-	{name: "headers are not for clients without them", p: wire.Parser{}, in: "PUB a 1\r\nx\r\nHPUB a 1 1\r\n",
+	{name: "HPUB requires header support", p: wire.Parser{}, in: "PUB a 1\r\nx\r\nHPUB a 1 1\r\n",
 		ops: list(`PUB subj="a" size="1" pay="x" tail="1\r\nx\r\n"`), err: "headers are not supported"},
 }

@@ -2,7 +2,7 @@ package wire_test
 
 import "shoal/wire"
 
-// clientErrorTranscripts are what a client must not write. In each, the error comes after PING.
+// clientErrorTranscripts holds invalid client input.
 var clientErrorTranscripts = []transcript{
 	{name: "blank before verb", p: client, in: "PING\r\n PING\r\n", ops: list(`PING`), err: wire.TextUnknownOp},
 	{name: "empty line", p: client, in: "PING\r\n\r\n", ops: list(`PING`), err: wire.TextUnknownOp},
@@ -33,12 +33,12 @@ var clientErrorTranscripts = []transcript{
 	{name: "payload missing", p: client, in: "PUB a 0\r\nPING\r\n", err: wire.TextUnknownOp},
 	{name: "HPUB payload ended by LF", p: client, in: "HPUB a 0 2\nhi\n", err: wire.TextUnknownOp},
 
-	{name: "PUB of nothing at all", p: client, in: "PUB \r\n", err: "too few"},
+	{name: "PUB without arguments", p: client, in: "PUB \r\n", err: "too few"},
 	{name: "PUB without size", p: client, in: "PUB a\r\n", err: "too few"},
 	{name: "PUB with too many", p: client, in: "PUB a b c 2\r\n", err: "too many"},
 	{name: "PUB with mark of a route", p: client, in: "PUB a | q 2\r\n", err: "too many"},
 	{name: "PUB with letters in size", p: client, in: "PUB a x2\r\n", err: "bad size"},
-	{name: "PUB with letters behind size", p: client, in: "PUB a 2x\r\n", err: "bad size"},
+	{name: "PUB with letters after size", p: client, in: "PUB a 2x\r\n", err: "bad size"},
 	{name: "PUB with sign", p: client, in: "PUB a -1\r\n", err: "bad size"},
 	{name: "PUB with plus", p: client, in: "PUB a +1\r\n", err: "bad size"},
 	{name: "PUB with neighbours of digits", p: client, in: "PUB a 1/\r\n", err: "bad size"},
@@ -46,13 +46,13 @@ var clientErrorTranscripts = []transcript{
 	{name: "PUB with ten digits", p: client, in: "PUB a 0000000002\r\n", err: "bad size"},
 	{name: "PUB with many digits", p: client, in: "PUB a 18446744073709551617\r\n", err: "bad size"},
 	{name: "PUB with CR before size", p: client, in: "PUB a \r2\r\n", err: "line end"},
-	{name: "PUB with CR behind size", p: client, in: "PUB a 2\r\r\n", err: "line end"},
+	{name: "PUB with CR after size", p: client, in: "PUB a 2\r\r\n", err: "line end"},
 	{name: "PUB with CR in subject", p: client, in: "PUB a\rb 2\r\nhi\r\n", err: "line end"},
 	{name: "PUB with CR in reply", p: client, in: "PUB a r\rr 2\r\nhi\r\n", err: "line end"},
-	{name: "PUB behind CR", p: client, in: "PUB \ra 2\r\nhi\r\n", err: "line end"},
-	{name: "PUB behind LF", p: client, in: "PUB \na 2\r\nhi\r\n", err: "line end"},
+	{name: "PUB after CR", p: client, in: "PUB \ra 2\r\nhi\r\n", err: "line end"},
+	{name: "PUB after LF", p: client, in: "PUB \na 2\r\nhi\r\n", err: "line end"},
 	{name: "PUB of LF", p: client, in: "PUB \n 2\nhi\r\n", err: "line end"},
-	{name: "HPUB behind LF", p: client, in: "HPUB \na 1 2\r\nhi\r\n", err: "line end"},
+	{name: "HPUB after LF", p: client, in: "HPUB \na 1 2\r\nhi\r\n", err: "line end"},
 	{name: "HPUB with CR in reply", p: client, in: "HPUB a r\rr 1 2\r\nhi\r\n", err: "line end"},
 
 	{name: "HPUB with one number", p: client, in: "HPUB a 12\r\n", err: "too few"},
@@ -65,10 +65,10 @@ var clientErrorTranscripts = []transcript{
 	{name: "HPUB without headers in CONNECT", p: wire.Parser{}, in: "HPUB a 0 2\r\nhi\r\n", err: "headers"},
 	{name: "bad HPUB without headers in CONNECT", p: wire.Parser{}, in: "HPUB \r\n", err: "headers"},
 
-	{name: "SUB of nothing", p: client, in: "SUB \r\n", err: "bad arguments of SUB"},
+	{name: "SUB without arguments", p: client, in: "SUB \r\n", err: "bad arguments of SUB"},
 	{name: "SUB without sid", p: client, in: "SUB foo\r\n", err: "bad arguments of SUB"},
 	{name: "SUB with four", p: client, in: "SUB foo q 1 2\r\n", err: "bad arguments of SUB"},
 	{name: "SUB of CR and LF", p: client, in: "SUB \n\r\r\n", err: "bad arguments of SUB"},
-	{name: "UNSUB of nothing", p: client, in: "UNSUB \r\n", err: "bad arguments of UNSUB"},
+	{name: "UNSUB without arguments", p: client, in: "UNSUB \r\n", err: "bad arguments of UNSUB"},
 	{name: "UNSUB with three", p: client, in: "UNSUB 1 2 3\r\n", err: "bad arguments of UNSUB"},
 }

@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// ConnectOptions is the JSON of a CONNECT line: what a client or a dialling server tells about
-// itself. Names of fields are matched without regard to case.
+// ConnectOptions is the JSON of a CONNECT line, in which a client or a dialing server describes itself. Field
+// names are case-insensitive.
 type ConnectOptions struct {
 	// Echo is false if a client does not want to receive its own messages.
 	Echo bool `json:"echo"`
 	// Verbose asks for +OK after every operation.
 	Verbose bool `json:"verbose"`
-	// Pedantic asks for a check of the subjects that are published to.
+	// Pedantic asks the server to validate published subjects.
 	Pedantic bool `json:"pedantic"`
-	// TLSRequired repeats what the dialler was configured to; servers ignore it.
+	// TLSRequired reflects the sender's configuration. Servers ignore it.
 	TLSRequired bool `json:"tls_required"`
 
 	// User and Pass, or Token, or NKey, JWT and Sig are the credentials.
@@ -32,18 +32,18 @@ type ConnectOptions struct {
 	Name    string `json:"name,omitempty"`
 	Lang    string `json:"lang,omitempty"`
 	Version string `json:"version,omitempty"`
-	// Protocol is 1 for a client that can take INFO at any time, and 0 otherwise.
+	// Protocol is 1 if the client accepts INFO at any time, and 0 otherwise.
 	Protocol int `json:"protocol,omitempty"`
-	// Headers says that HMSG is understood.
+	// Headers means that the sender supports HMSG.
 	Headers bool `json:"headers,omitempty"`
-	// NoResponders asks for a message with status 503 when nobody receives a request.
+	// NoResponders asks for a message with status 503 when a request has no subscriber.
 	NoResponders bool `json:"no_responders,omitempty"`
 
 	// Cluster is the name of a route's cluster.
 	Cluster string `json:"cluster,omitempty"`
-	// ClusterDynamic says that the name was invented.
+	// ClusterDynamic means that the cluster name is generated.
 	ClusterDynamic bool `json:"cluster_dynamic,omitempty"`
-	// Gateway is set by a gateway, which has no business on a route port.
+	// Gateway is set by gateways, which are refused on the route port.
 	Gateway string `json:"gateway,omitempty"`
 	// LNOC, LNOCU and LN are as in [ServerInfo].
 	LNOC  bool `json:"lnoc,omitempty"`
@@ -51,22 +51,21 @@ type ConnectOptions struct {
 	LN    bool `json:"ln,omitempty"`
 	// Shoal is [ShoalInfo.Proto] of a dialling shoal node.
 	Shoal int `json:"shoal,omitempty"`
-	// ShoalNonce and ShoalProof stand for User and Pass between shoal nodes.
+	// ShoalNonce and ShoalProof replace User and Pass between shoal nodes.
 	ShoalNonce string `json:"shoal_nonce,omitempty"`
 	ShoalProof string `json:"shoal_proof,omitempty"`
-	// ShoalDialled is the address that was dialled, if only gossip has told of it. ShoalProof is bound to it.
+	// ShoalDialled is the dialed address, if it is known only from gossip. ShoalProof is bound to it.
 	ShoalDialled string `json:"shoal_dialled,omitempty"`
 }
 
-// DefaultConnect is what a server assumes of a client that has sent no CONNECT, and of every field
-// that its first CONNECT leaves out.
+// DefaultConnect holds a client's options before its first CONNECT, and the defaults for omitted fields.
 var DefaultConnect = ConnectOptions{Echo: true, Verbose: true, Pedantic: true}
 
-// Merge reads the argument of CONNECT over c; fields that it does not name stay as they are. If
-// it cannot be read, c is left half changed.
+// Merge parses the argument of CONNECT into c. Omitted fields keep their values. After an error, c may be
+// partly modified.
 func (c *ConnectOptions) Merge(arg []byte) error {
 	if err := json.Unmarshal(arg, c); err != nil {
-		// The text of a syntax error does not repeat the input, so no secret gets out.
+		// A syntax error does not quote the input, so it leaks no secret.
 		return &Error{Reason: "bad CONNECT: " + err.Error()}
 	}
 	return nil
@@ -83,7 +82,7 @@ func (c *ConnectOptions) Append(b []byte) []byte {
 	return op.Append(b)
 }
 
-// Redacted returns a copy of c for logs, without anything that could let somebody in.
+// Redacted returns a copy of c with its secrets masked, for logging.
 func (c *ConnectOptions) Redacted() ConnectOptions {
 	r := *c
 	for _, secret := range []*string{&r.Pass, &r.Token, &r.JWT, &r.Sig, &r.ShoalNonce, &r.ShoalProof} {

@@ -27,7 +27,7 @@ func TestConnectMerge(t *testing.T) {
 		arg  string
 		want wire.ConnectOptions
 	}{
-		// What nats.go sends.
+		// As sent by nats.go.
 		{`{"verbose":false,"pedantic":false,"user":"u","pass":"p","tls_required":false,"name":"","lang":"go","version":"1.2.3","protocol":1,"echo":true,"headers":true,"no_responders":true}`,
 			wire.ConnectOptions{Echo: true, User: "u", Pass: "p", Lang: "go", Version: "1.2.3", Protocol: 1, Headers: true, NoResponders: true}},
 		{`{"VERBOSE":true,"Echo":false,"PasS":"q"}`,
@@ -59,7 +59,7 @@ func TestConnectErrors(t *testing.T) {
 	}
 }
 
-// The reason of an error is logged, and so must not tell what the client sent for a password.
+// An error's reason is logged, so it must not contain the client's password.
 func TestConnectErrorsHideSecrets(t *testing.T) {
 	for _, arg := range []string{`{"pass":73910042}`, `{"pass":["s3cret"]}`, `{"pass":"s3cret`, `{"pass":s3cret}`, `{"pass":"s3cret\x"}`,
 		`{"auth_token":{"s3cret":1}}`, `{"verbose":"s3cret"}`, `{"pass":"s3cret"} s3cret`, `s3cret`, `{"pass":"s3cret","port":}`} {
@@ -79,7 +79,7 @@ func TestConnectAppend(t *testing.T) {
 		line    string
 	}{
 		{wire.ConnectOptions{}, `CONNECT {"echo":false,"verbose":false,"pedantic":false,"tls_required":false}`},
-		// What nats-server sends to a route.
+		// As sent by nats-server on a route.
 		{wire.ConnectOptions{Echo: true, Headers: true, Name: "n1", Cluster: "C", LNOC: true, LNOCU: true, LN: true},
 			`CONNECT {"echo":true,"verbose":false,"pedantic":false,"tls_required":false,"name":"n1","headers":true,"cluster":"C","lnoc":true,"lnocu":true,"ln":true}`},
 		{wire.ConnectOptions{User: "u<", Pass: "\r\n"},
@@ -100,7 +100,7 @@ func TestConnectAppend(t *testing.T) {
 	}
 }
 
-// Whoever adds a field has to say here whether it may be logged.
+// Every new string field must be either redacted or listed here as public.
 func TestRedacted(t *testing.T) {
 	public := map[string]bool{"User": true, "NKey": true, "Account": true, "Name": true, "Lang": true, "Version": true,
 		"Cluster": true, "Gateway": true, "ShoalDialled": true}
@@ -125,6 +125,6 @@ func TestRedacted(t *testing.T) {
 	}
 	empty := wire.ConnectOptions{Verbose: true}
 	if empty.Redacted() != empty {
-		t.Error("what is not set is shown as set")
+		t.Error("an empty field is masked")
 	}
 }

@@ -1,9 +1,15 @@
-// Package wire is the NATS text protocol: bytes to operations and back.
+// Package wire parses and encodes the NATS text protocol.
 //
-// It knows clients, routes (the connections between the servers of a cluster) and what a server
-// sends to a client. It has no sockets, no locks and no idea of a broker; [Parser] works in place
-// on the caller's buffer and allocates nothing per operation.
+//	p := wire.Parser{Role: wire.FromClient}
+//	n, err := p.Next(buf) // parses buf[:n] into p.Op; n is 0 if more input is needed
+//	out = p.Op.Append(out)
+//
+// It covers both directions of client connections, and routes, which connect the servers of a cluster. It has
+// no sockets, locks or broker logic. [Parser] works in place on the caller's buffer and does not allocate per
+// operation. [ServerInfo] and [ConnectOptions] are the JSON arguments of INFO and CONNECT.
 //
 // The protocol is described at https://docs.nats.io/reference/reference-protocols/nats-protocol.
-// Where that page and the servers in the field disagree, the servers are followed.
+// Where that page and deployed servers disagree, this package follows the servers.
+//
+// Start reading at op.go, then parser.go.
 package wire

@@ -7,7 +7,7 @@ import (
 	"shoal/wire"
 )
 
-// earlyErrors end with the byte that makes the error certain, whatever may follow.
+// Each input in earlyErrors ends with the first byte that makes it invalid.
 var earlyErrors = []struct {
 	p  wire.Parser
 	in string
@@ -34,7 +34,7 @@ func TestErrorsAreEarly(t *testing.T) {
 	}
 }
 
-// verbForms are the legal beginnings of a line, with a blank for one that must follow.
+// verbForms lists the valid line prefixes. A trailing space marks a required separator.
 var verbForms = map[wire.Role][]string{
 	wire.FromClient: {"PUB ", "HPUB ", "SUB ", "UNSUB ", "PING", "PONG", "CONNECT", "INFO", "+OK", "-ERR "},
 	wire.FromRoute: {"RMSG ", "HMSG ", "LMSG ", "RS+ ", "RS- ", "LS+ ", "LS- ", "A+ ", "A- ",
@@ -42,7 +42,8 @@ var verbForms = map[wire.Role][]string{
 	wire.FromServer: {"MSG ", "HMSG ", "PING", "PONG", "INFO", "+OK", "-ERR "},
 }
 
-// Every byte behind every beginning of a verb is either wrong at once or may still become right.
+// TestVerbByteByByte appends every byte to every prefix of a verb. The parser must fail immediately unless
+// the input can still become valid.
 func TestVerbByteByByte(t *testing.T) {
 	for role, forms := range verbForms {
 		for _, form := range forms {
@@ -63,7 +64,7 @@ func TestVerbByteByByte(t *testing.T) {
 	}
 }
 
-// mayBegin says whether a line may begin with in, which is no longer than any form that it holds.
+// mayBegin reports whether in matches the start of one of the forms.
 func mayBegin(forms []string, in string) bool {
 	in = strings.ReplaceAll(in, "\t", " ")
 	for _, form := range forms {
@@ -75,7 +76,7 @@ func mayBegin(forms []string, in string) bool {
 	return false
 }
 
-// asciiUpper leaves alone what is no ASCII letter, unlike [strings.ToUpper].
+// asciiUpper is like [strings.ToUpper] but changes only ASCII letters.
 func asciiUpper(s string) string {
 	b := []byte(s)
 	for i, c := range b {
@@ -110,7 +111,7 @@ func TestWant(t *testing.T) {
 	}
 }
 
-// Arg must be the arguments without the blanks in front and the line end.
+// Arg must hold the arguments without leading whitespace and without the line ending.
 func TestArg(t *testing.T) {
 	for _, c := range []struct {
 		p        wire.Parser

@@ -12,10 +12,9 @@ const (
 	OKLine   = "+OK\r\n"
 )
 
-// Append appends the operation in its canonical form to b. The sizes of a message are written as
-// HeaderText and SizeText have them, or, if those are nil, as HeaderLen and the length of Payload. Arg is what Info, Connect, Err
-// and Account carry; the other verbs ignore it, and all ignore Tail. On a route that is dedicated
-// to an account, Account must be empty.
+// Append appends the operation to b in canonical form. The sizes of a message come from HeaderText and
+// SizeText or, if those are nil, from HeaderLen and the length of Payload. Only Info, Connect, Err and
+// Account use Arg. Tail is ignored. On a route that is dedicated to one account, o.Account must be empty.
 func (o *Op) Append(b []byte) []byte {
 	b = append(b, verbNames[o.Verb]...)
 	switch o.Verb {
@@ -24,7 +23,7 @@ func (o *Op) Append(b []byte) []byte {
 		b = append(b, ' ')
 		b = append(b, o.Arg...)
 		if o.Verb == Info {
-			b = append(b, ' ') // nats-server writes it, and somebody may rely on it
+			b = append(b, ' ') // nats-server writes this space, and clients may rely on it
 		}
 	case Account:
 		b = append(b, o.Arg...)

@@ -7,7 +7,7 @@ import (
 	"shoal/wire"
 )
 
-// text makes the slices of an Op shorter to write.
+// text is shorthand for a conversion to []byte.
 func text(s string) []byte { return []byte(s) }
 
 func groups(names ...string) (all [][]byte) {
@@ -17,9 +17,9 @@ func groups(names ...string) (all [][]byte) {
 	return all
 }
 
-// encodings are operations and what Append must make of them.
+// encodings pairs operations with the expected output of Append.
 var encodings = []struct {
-	p    wire.Parser // reads it back
+	p    wire.Parser // parses the output
 	op   wire.Op
 	want string
 }{
@@ -89,7 +89,7 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-// A group of weight 0 would be none at all, so there is none on the wire.
+// Weight 0 would mean an empty group, so Append writes at least 1.
 func TestAppendWeight(t *testing.T) {
 	op := wire.Op{Verb: wire.RSub, Account: text("$G"), Subject: text("a"), Queue: text("q")}
 	if got := string(op.Append(nil)); got != "RS+ $G a q 1\r\n" {
@@ -116,8 +116,8 @@ func TestLines(t *testing.T) {
 	}
 }
 
-// Tail must let a server pass a message on by putting another beginning in front.
-func TestTailBehindAnotherPrefix(t *testing.T) {
+// A server must be able to forward a message as a new prefix followed by Tail.
+func TestTailAfterAnotherPrefix(t *testing.T) {
 	in := "PUB a.b reply 0003\r\nhi!\r\n"
 	p := client
 	if n, err := p.Next([]byte(in)); n != len(in) || err != nil {
@@ -134,8 +134,7 @@ func TestTailBehindAnotherPrefix(t *testing.T) {
 	}
 }
 
-// Errors must say something in a log even if the peer is told nothing, and no more than is good
-// for it.
+// Every error needs a text of bounded length for the log, even if the peer gets no -ERR.
 func TestErrorText(t *testing.T) {
 	for _, in := range []string{"PUB a x\r\n", "SUB " + string(bytes.Repeat([]byte("a b "), 1000)) + "\r\n", "UNSUB \n1 \xff \x00\n"} {
 		p := client

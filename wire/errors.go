@@ -1,12 +1,11 @@
 package wire
 
-// Error is a violation of the protocol. Every one of them ends the connection.
+// Error is a protocol violation. It always ends the connection.
 type Error struct {
-	// Reply is the text to send in -ERR, or empty if the connection is to be closed without a
-	// word: that is what nats-server does for arguments it cannot read, and client libraries take
-	// any text that they do not know for a reason never to reconnect.
+	// Reply is the text to send in -ERR. If it is empty, the connection is closed silently, as nats-server
+	// does for invalid arguments. Client libraries stop reconnecting after an unknown text.
 	Reply string
-	// Reason says what is wrong, for the log.
+	// Reason describes the violation for the log.
 	Reason string
 }
 
@@ -17,7 +16,7 @@ func (e *Error) Error() string {
 	return e.Reason
 }
 
-// Texts of -ERR. Client libraries compare them, so they are historic, mixed capitals included.
+// The texts of -ERR. Client libraries match them, so they must not change, not even in capitalization.
 const (
 	TextUnknownOp             = "Unknown Protocol Operation"
 	TextControlLine           = "maximum control line exceeded"

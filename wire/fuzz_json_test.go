@@ -10,7 +10,7 @@ import (
 	"shoal/wire"
 )
 
-// FuzzConnect merges two CONNECT one behind the other.
+// FuzzConnect merges two CONNECT arguments in sequence.
 func FuzzConnect(f *testing.F) {
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		c := wire.DefaultConnect
@@ -34,18 +34,18 @@ func FuzzConnect(f *testing.F) {
 		if err := back.Merge(p.Op.Arg); err != nil || back != c {
 			t.Fatalf("%q is read back as %+v, %v", line, back, err)
 		}
-		if r := c.Redacted(); shows(c.Pass, r.Pass) || shows(c.Token, r.Token) || shows(c.JWT, r.JWT) || shows(c.Sig, r.Sig) {
+		if r := c.Redacted(); isMisredacted(c.Pass, r.Pass) || isMisredacted(c.Token, r.Token) || isMisredacted(c.JWT, r.JWT) || isMisredacted(c.Sig, r.Sig) {
 			t.Fatalf("secrets in %+v", r)
 		}
 	})
 }
 
-// shows is true if a secret is shown, or if none is shown as one.
-func shows(secret, shown string) bool {
+// isMisredacted reports whether a secret is not masked, or an empty field is masked.
+func isMisredacted(secret, shown string) bool {
 	return secret == "" && shown != "" || secret != "" && shown != "[REDACTED]"
 }
 
-// checkMerge fails if a field has changed that the JSON does not name.
+// checkMerge fails if Merge changed a field that is absent from the JSON.
 func checkMerge(t *testing.T, before, after wire.ConnectOptions, arg []byte) {
 	var named map[string]json.RawMessage
 	if err := json.Unmarshal(arg, &named); err != nil {

@@ -11,8 +11,8 @@ import (
 const (
 	fuzzHeaders   = 1 << iota // the client may use HPUB
 	fuzzDedicated             // the route carries one account
-	fuzzShortLine             // lines of 24 bytes are the limit
-	fuzzSmall                 // messages of 8 bytes are the limit
+	fuzzShortLine             // control lines are limited to 24 bytes
+	fuzzSmall                 // payloads are limited to 8 bytes
 )
 
 func fuzzParser(role wire.Role, config uint8) wire.Parser {
@@ -35,13 +35,12 @@ func FuzzRoute(f *testing.F) { fuzzStream(f, wire.FromRoute) }
 
 func FuzzServer(f *testing.F) { fuzzStream(f, wire.FromServer) }
 
-// fuzzStream holds the parser to what must be true of any input: it is understood in the same way
-// however it is cut and however its verbs are written, and what is understood can be written and
-// understood again.
+// fuzzStream checks two invariants for any input. The result does not depend on how the input is split or on
+// the case of its verbs. And every parsed operation can be encoded and parsed again.
 func fuzzStream(f *testing.F, role wire.Role) {
 	f.Fuzz(func(t *testing.T, in []byte, config uint8, seed uint64) {
 		if len(in) > 4096 {
-			return // nothing but slower
+			return // longer input only slows down the fuzzer
 		}
 		p := fuzzParser(role, config)
 		whole := replay(t, p, in, nil)
@@ -49,12 +48,11 @@ func fuzzStream(f *testing.F, role wire.Role) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		sameOutcome(t, "split", whole, replay(t, p, in, randomCuts(r, len(in))))
 		sameOutcome(t, "slow path", whole, replay(t, p, lowerVerbs(in, whole.ends), nil))
-		rewrite(t, p, in)
+		checkRoundTrip(t, p, in)
 	})
 }
 
-// lowerVerbs changes the case of the first letter of each operation, which the fast paths of the
-// parser do not recognise then.
+// lowerVerbs lowercases the first letter of verbs, so that they miss the parser's fast path.
 func lowerVerbs(in []byte, ends []int) []byte {
 	out := append([]byte(nil), in...)
 	for _, start := range append([]int{0}, ends...) {
@@ -65,9 +63,9 @@ func lowerVerbs(in []byte, ends []int) []byte {
 	return out
 }
 
-// rewrite appends every operation of in and reads it again: it must be the same, and written in the
-// same way a second time.
-func rewrite(t *testing.T, p wire.Parser, in []byte) {
+// checkRoundTrip encodes each operation of in and parses it again. The operation and its encoding must stay
+// the same.
+func checkRoundTrip(t *testing.T, p wire.Parser, in []byte) {
 	reader := wire.Parser{Role: p.Role, Headers: true, DedicatedAccount: p.DedicatedAccount}
 	for len(in) > 0 {
 		n, err := p.Next(in)
@@ -89,7 +87,7 @@ func rewrite(t *testing.T, p wire.Parser, in []byte) {
 	}
 }
 
-// canonical renders an operation without what depends on how it was written.
+// canonical renders an operation without Tail, which depends on the input's formatting.
 func canonical(op wire.Op) string {
 	op.Tail = nil
 	return show(&op)

@@ -8,7 +8,7 @@ import (
 	"shoal/wire"
 )
 
-// opSource makes an operation of the bytes that the fuzzer has chosen.
+// opSource generates operations from fuzzer input.
 type opSource struct{ data []byte }
 
 func (s *opSource) number(n int) int {
@@ -20,7 +20,7 @@ func (s *opSource) number(n int) int {
 	return x % n
 }
 
-// bytes returns up to n bytes as they are.
+// bytes returns up to n raw bytes.
 func (s *opSource) bytes(n int) []byte {
 	n = min(s.number(n+1), len(s.data))
 	b := s.data[:n:n]
@@ -28,7 +28,7 @@ func (s *opSource) bytes(n int) []byte {
 	return bytes.Clone(b)
 }
 
-// token returns 1 to 8 bytes that may stand in a line.
+// token returns 1 to 8 bytes without whitespace.
 func (s *opSource) token() []byte {
 	b := append([]byte("t"), s.bytes(8)...)
 	if len(b) > 1 {
@@ -65,7 +65,7 @@ func (s *opSource) routed(op *wire.Op) {
 	}
 }
 
-// op returns an operation as a correct peer may send it, and who that is.
+// op returns a valid operation and the role of its sender.
 func (s *opSource) op() (op wire.Op, role wire.Role) {
 	verbs := []struct {
 		verb wire.Verb
@@ -112,7 +112,7 @@ func (s *opSource) op() (op wire.Op, role wire.Role) {
 	return op, choice.role
 }
 
-// FuzzRoundTrip writes operations and reads them back, alone and one behind the other.
+// FuzzRoundTrip encodes operations and parses them again, both singly and as a stream.
 func FuzzRoundTrip(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := &opSource{data}

@@ -5,14 +5,14 @@ import (
 	"fmt"
 )
 
-// ServerInfo is the JSON of an INFO line: what a server tells a client or another server about
-// itself. Fields are in the order in which nats-server writes them.
+// ServerInfo is the JSON of an INFO line, in which a server describes itself to a client or a peer. The field
+// order matches nats-server's output.
 type ServerInfo struct {
 	// ID identifies the process; it is new at every start.
 	ID string `json:"server_id"`
-	// Name is the server's name for people; it equals ID if none is configured.
+	// Name is the server's display name. It may equal ID if no name is configured.
 	Name string `json:"server_name"`
-	// Version is a semantic version by which clients switch features on.
+	// Version is a semantic version. Clients use it to enable features.
 	Version string `json:"version"`
 	// Proto is the protocol level: towards clients 1, between servers up to 3.
 	Proto int `json:"proto"`
@@ -20,19 +20,19 @@ type ServerInfo struct {
 	GitCommit string `json:"git_commit,omitempty"`
 	// Go is the version of the Go toolchain.
 	Go string `json:"go"`
-	// Host is the address that the sender listens on, or what it advertises instead.
+	// Host is the sender's listen address or advertised address.
 	Host string `json:"host"`
 	// Port is the port that goes with Host.
 	Port int `json:"port"`
-	// Headers says that HPUB and HMSG are understood.
+	// Headers means that the sender supports HPUB and HMSG.
 	Headers bool `json:"headers"`
-	// AuthRequired says that CONNECT must carry credentials.
+	// AuthRequired means that CONNECT must carry credentials.
 	AuthRequired bool `json:"auth_required,omitempty"`
-	// TLSRequired says that the client must start a TLS handshake after this line.
+	// TLSRequired means that the client must start a TLS handshake after this line.
 	TLSRequired bool `json:"tls_required,omitempty"`
-	// TLSVerify says that the client must present a certificate.
+	// TLSVerify means that the client must present a certificate.
 	TLSVerify bool `json:"tls_verify,omitempty"`
-	// TLSAvailable says that the client may start a TLS handshake after this line.
+	// TLSAvailable means that the client may start a TLS handshake after this line.
 	TLSAvailable bool `json:"tls_available,omitempty"`
 	// MaxPayload is the largest message in bytes, headers included.
 	MaxPayload int `json:"max_payload"`
@@ -42,17 +42,17 @@ type ServerInfo struct {
 	ClientID uint64 `json:"client_id,omitempty"`
 	// ClientIP is the client's address as the server sees it.
 	ClientIP string `json:"client_ip,omitempty"`
-	// Nonce is what a client signs with its nkey.
+	// Nonce is the challenge that a client signs with its nkey.
 	Nonce string `json:"nonce,omitempty"`
 	// Cluster is the name of the sender's cluster.
 	Cluster string `json:"cluster,omitempty"`
-	// ClusterDynamic says that the name was invented and may give way to a configured one.
+	// ClusterDynamic means that the cluster name is generated and may be replaced by a configured name.
 	ClusterDynamic bool `json:"cluster_dynamic,omitempty"`
 	// ConnectURLs are the host:port of the cluster's client listeners, the sender's own first.
 	ConnectURLs []string `json:"connect_urls,omitempty"`
-	// WSConnectURLs are those of the WebSocket listeners.
+	// WSConnectURLs is like ConnectURLs for the WebSocket listeners.
 	WSConnectURLs []string `json:"ws_connect_urls,omitempty"`
-	// LameDuck says that the sender is about to go.
+	// LameDuck means that the sender is about to shut down.
 	LameDuck bool `json:"ldm,omitempty"`
 	// Compression is the route compression that the sender offers.
 	Compression string `json:"compression,omitempty"`
@@ -60,18 +60,18 @@ type ServerInfo struct {
 	ConnectInfo bool `json:"connect_info,omitempty"`
 	// RemoteAccount is the account that the client was bound to.
 	RemoteAccount string `json:"remote_account,omitempty"`
-	// AccountIsSystem says that it is the account for traffic about the servers themselves.
+	// AccountIsSystem means that RemoteAccount is the system account.
 	AccountIsSystem bool `json:"acc_is_sys,omitempty"`
 
 	// Import and Export are the permissions of a route.
 	Import *SubjectPermission `json:"import,omitempty"`
 	Export *SubjectPermission `json:"export,omitempty"`
-	// LNOC, LNOCU and LN say which operations about leaf nodes are understood: LMSG and LS+ with
-	// an origin, LS- with an origin, and both for leaf nodes without a cluster.
+	// LNOC, LNOCU and LN announce support for leaf node operations: LNOC for LMSG and LS+ with an origin,
+	// LNOCU for LS- with an origin, and LN for both with leaf nodes that have no cluster.
 	LNOC  bool `json:"lnoc,omitempty"`
 	LNOCU bool `json:"lnocu,omitempty"`
 	LN    bool `json:"ln,omitempty"`
-	// RoutePoolSize is the number of connections per peer; 0 is a single one without pooling.
+	// RoutePoolSize is the number of connections per peer. 0 means one connection without pooling.
 	RoutePoolSize int `json:"route_pool_size,omitempty"`
 	// RoutePoolIdx is the number of this connection in the dialler's pool.
 	RoutePoolIdx int `json:"route_pool_idx,omitempty"`
@@ -79,36 +79,36 @@ type ServerInfo struct {
 	RouteAccount string `json:"route_account,omitempty"`
 	// RouteAccReqID marks the handshake for an account that becomes dedicated.
 	RouteAccReqID string `json:"route_acc_add_reqid,omitempty"`
-	// GossipMode says how far the receiver should spread what it learns here.
+	// GossipMode controls whether the receiver forwards this INFO to its peers.
 	GossipMode int `json:"gossip_mode,omitempty"`
 	// Gateway is the sender's gateway name; such an INFO is not about routes.
 	Gateway string `json:"gateway,omitempty"`
 
-	// Shoal is what only shoal nodes tell each other; nats-server ignores it.
+	// Shoal holds the extensions between shoal nodes. nats-server ignores it.
 	Shoal *ShoalInfo `json:"shoal,omitempty"`
 }
 
-// ShoalInfo is the part of an INFO between servers by which a shoal node recognises another.
+// ShoalInfo extends the INFO between servers. Its presence identifies a shoal node.
 type ShoalInfo struct {
-	// Proto is the version of what shoal nodes do beyond the route protocol, 1 or more.
+	// Proto is the version of shoal's extensions to the route protocol, at least 1.
 	Proto int `json:"proto"`
-	// Name is what people call a sender without a configured name. ServerInfo.Name is its ID.
+	// Name is the display name of a sender without a configured name. ServerInfo.Name then holds its ID.
 	Name string `json:"name,omitempty"`
-	// FixedName says that somebody has configured the name of the cluster, perhaps on another node.
+	// FixedName means that the cluster name is configured, possibly on another node.
 	FixedName bool `json:"fixed_name,omitempty"`
 	// Gossip is the version of gossip that the sender speaks at the same address, 0 if it does not gossip.
 	Gossip int `json:"gossip_version,omitempty"`
-	// GossipSealed says that the sender encrypts gossip.
+	// GossipSealed means that the sender encrypts gossip.
 	GossipSealed bool `json:"gossip_sealed,omitempty"`
-	// Started is when the sender was started, in milliseconds since 1970. Of two servers with one name the
-	// older one stays.
+	// Started is the sender's start time in Unix milliseconds. If two servers have the same name, the older
+	// server stays.
 	Started int64 `json:"started,omitempty"`
-	// Leaving says that the sender is about to stop and will not come back under this ID.
+	// Leaving means that the sender is about to stop and will not come back under this ID.
 	Leaving bool `json:"leaving,omitempty"`
-	// Draining says that the sender sends its clients elsewhere, which it may take back.
+	// Draining means that the sender sends its clients to other servers. A drain can be canceled.
 	Draining bool `json:"draining,omitempty"`
-	// Nonce is what a dialling shoal node proves its knowledge of the password with, and Proof, in the
-	// second INFO, that the sender has it too.
+	// Nonce is the challenge with which a dialing shoal node proves that it knows the password. Proof, in the
+	// second INFO, proves that the sender knows it too.
 	Nonce string `json:"nonce,omitempty"`
 	Proof string `json:"proof,omitempty"`
 }

@@ -8,7 +8,7 @@ import (
 	"shoal/wire"
 )
 
-// infoLines are what nats-server 2.15.2 was seen to send, without the fields that we leave out.
+// infoLines holds output observed from nats-server 2.15.2, without the fields that shoal omits.
 var infoLines = []struct {
 	name string
 	info wire.ServerInfo
@@ -69,7 +69,7 @@ func TestParseInfo(t *testing.T) {
 	}
 }
 
-// The line of a large cluster is longer than a client's may be.
+// The INFO line of a large cluster exceeds the line limit for clients.
 func TestLongInfo(t *testing.T) {
 	for n, p := range map[int]wire.Parser{2000: route, 20_000: server} {
 		info := wire.ServerInfo{ConnectURLs: strings.Split(strings.Repeat("host.example.com:4222,", n), ",")}

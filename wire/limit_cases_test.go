@@ -8,37 +8,37 @@ import (
 )
 
 const (
-	lineMax = wire.DefaultMaxControlLine
-	idleMax = 64 << 10
+	maxClientLine = wire.DefaultMaxControlLine
+	maxPadding    = 64 << 10
 )
 
-// limitTranscripts are lines just below, at and above a limit, whole and cut off.
+// limitTranscripts returns lines just below, at and above each limit, both complete and truncated.
 func limitTranscripts() (all []transcript) {
-	for _, p := range []wire.Parser{client, limit(client, 100, 0), route, limit(route, 4*lineMax, 0)} {
+	for _, p := range []wire.Parser{client, limit(client, 100, 0), route, limit(route, 4*maxClientLine, 0)} {
 		all = append(all, controlLineTranscripts(p)...)
 	}
-	all = append(all, freeBlanks()...)
-	all = append(all, idleTranscripts()...)
+	all = append(all, paddingTranscripts()...)
+	all = append(all, junkTranscripts()...)
 	return append(all, payloadTranscripts()...)
 }
 
-// controlLineTranscripts try the limit of p: it counts from the first byte that is no blank.
+// controlLineTranscripts covers the line limit of p, which counts from the first byte of the arguments.
 func controlLineTranscripts(p wire.Parser) (all []transcript) {
 	maxLine, what, verb := p.MaxControlLine, "client", "PUB"
 	switch {
 	case p.Role == wire.FromRoute:
 		what, verb = "route", "RMSG $G"
 		if maxLine == 0 {
-			maxLine = 16 * lineMax
+			maxLine = 16 * maxClientLine
 		}
 	case maxLine == 0:
-		maxLine = lineMax
+		maxLine = maxClientLine
 	}
 	add := func(name, in string, ops []string, err string, left int) {
 		name = fmt.Sprintf("%s with %d for arguments: %s", what, maxLine, name)
 		all = append(all, transcript{name, p, in, ops, err, left})
 	}
-	// message returns a line with n bytes of arguments, and the operation that it makes.
+	// message returns a line with n bytes of arguments and the expected operation.
 	message := func(n int, verb, end string, tail bool) (in string, ops []string) {
 		name, account, _ := strings.Cut(verb, " ")
 		prefix, shown := "", strings.ToUpper(name)
@@ -83,22 +83,22 @@ func controlLineTranscripts(p wire.Parser) (all []transcript) {
 	return all
 }
 
-// freeBlanks are blanks between the verb and its arguments, which no limit of the protocol counts.
-func freeBlanks() (all []transcript) {
-	subject := strings.Repeat("s", lineMax-2)
-	for _, n := range []int{1, 2, 10_000, idleMax - 1, idleMax, idleMax + 1} {
+// paddingTranscripts covers whitespace between a verb and its arguments, which the line limit does not count.
+func paddingTranscripts() (all []transcript) {
+	subject := strings.Repeat("s", maxClientLine-2)
+	for _, n := range []int{1, 2, 10_000, maxPadding - 1, maxPadding, maxPadding + 1} {
 		blanks := strings.Repeat(" ", n)
-		ok := transcript{name: fmt.Sprintf("%d blanks behind SUB", n), p: client,
+		ok := transcript{name: fmt.Sprintf("%d blanks after SUB", n), p: client,
 			in:  "SUB " + blanks[1:] + subject + " 1\r\n",
 			ops: list(fmt.Sprintf(`SUB subj=%q sid="1"`, subject))}
-		pub := transcript{name: fmt.Sprintf("%d blanks behind PUB", n), p: client,
+		pub := transcript{name: fmt.Sprintf("%d blanks after PUB", n), p: client,
 			in: "PUB " + blanks[1:] + "a 1\r\nx\r\n", ops: list(`PUB subj="a" size="1" pay="x" tail="1\r\nx\r\n"`)}
-		tabs := transcript{name: fmt.Sprintf("%d tabs behind INFO", n), p: client,
+		tabs := transcript{name: fmt.Sprintf("%d tabs after INFO", n), p: client,
 			in: "INFO" + strings.Repeat("\t", n) + "{}\n", ops: list(`INFO arg="{}"`)}
-		cut := transcript{name: fmt.Sprintf("%d blanks behind PUB and no more", n), p: client,
+		cut := transcript{name: fmt.Sprintf("%d blanks after PUB and no more", n), p: client,
 			in: "PUB " + blanks[1:], left: 3 + n}
 		for _, c := range []transcript{ok, pub, tabs, cut} {
-			if n > idleMax {
+			if n > maxPadding {
 				c.ops, c.left, c.err = nil, 0, wire.TextControlLine
 			}
 			all = append(all, c)
@@ -107,16 +107,16 @@ func freeBlanks() (all []transcript) {
 	return all
 }
 
-// idleTranscripts are PING, PONG and +OK with junk behind them.
-func idleTranscripts() (all []transcript) {
+// junkTranscripts covers PING, PONG and +OK followed by junk.
+func junkTranscripts() (all []transcript) {
 	for _, p := range []wire.Parser{client, route, server} {
 		for _, verb := range []string{"PING", "PONG", "+OK"} {
-			for _, n := range []int{4097, idleMax - 1, idleMax, idleMax + 1, 100_000} {
+			for _, n := range []int{4097, maxPadding - 1, maxPadding, maxPadding + 1, 100_000} {
 				junk := verb + strings.Repeat("x", n)
 				name := fmt.Sprintf("%s and %d bytes to role %d", verb, n, p.Role)
 				whole := transcript{name: name, p: p, in: "PING\r\n" + junk + "\nPONG\n", ops: list(`PING`, verb, `PONG`)}
 				cut := transcript{name: name + " without LF", p: p, in: junk, left: len(junk)}
-				if n > idleMax {
+				if n > maxPadding {
 					whole.ops, whole.err = list(`PING`), wire.TextControlLine
 					cut.left, cut.err = 0, wire.TextControlLine
 				}

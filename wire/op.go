@@ -46,7 +46,7 @@ const (
 	RHMsg
 	// LMsg routes a message that came from a leaf node. R.
 	LMsg
-	// Account is gateway traffic (A+, A-) that routes carry but nobody reads. R.
+	// Account is gateway traffic (A+, A-), which is ignored on routes. R.
 	Account
 	numVerbs
 )
@@ -65,11 +65,11 @@ func (v Verb) String() string { return verbNames[v] }
 // that buffer is; fields that the verb does not use are nil or zero.
 type Op struct {
 	Verb Verb
-	// Arg is what follows the verb of Info and Connect (JSON) and of Err (text), and the whole
-	// argument part of the line for every other verb that has one.
+	// Arg is the line after the verb: JSON for Info and Connect, text for Err, and the unparsed arguments for
+	// other verbs.
 	Arg []byte
 
-	// Origin is the leaf-node cluster that interest or a message of LSub, LUnsub, LMsg comes from.
+	// Origin is the originating leaf node cluster in LSub, LUnsub and LMsg.
 	Origin []byte
 	// Account is the account of a route operation.
 	Account []byte
@@ -81,11 +81,11 @@ type Op struct {
 	SID []byte
 	// Queue is the queue group of Sub and of the interest verbs.
 	Queue []byte
-	// Queues are the queue groups that the sender of a routed message has chosen. Unlike those
-	// that it lists, this slice itself is valid only until the next call of [Parser.Next].
+	// Queues are the queue groups that the sender of a routed message has chosen. Unlike its elements, the
+	// slice itself is valid only until the next call to [Parser.Next].
 	Queues [][]byte
-	// Max is the message limit of Unsub, 0 meaning at once, and the weight of a queue group in
-	// RSub and LSub, 1 or more.
+	// Max is the message limit in Unsub, where 0 means immediately. In RSub and LSub it is the weight of the
+	// queue group, at least 1.
 	Max int
 
 	// SizeText is the size of a message as it was written, leading zeros included.
@@ -96,14 +96,14 @@ type Op struct {
 	HeaderLen int
 	// Payload is the header block and the body of a message.
 	Payload []byte
-	// Tail is everything behind the subject (in Msg and HMsg, behind SID) and the blank after it,
-	// up to and including the CRLF that ends the payload. It is set only for a message whose
-	// arguments are written canonically (single blanks, CRLF) and have no mark of queue groups, so
-	// that it can follow another prefix as it stands. If Reply is set, Tail begins with it.
+	// Tail is the part of a message that can be forwarded verbatim after a new prefix. It starts with the
+	// argument after the subject (after SID in Msg and HMsg), which is Reply if there is one, and includes
+	// the payload's final CRLF. It is set only if the line is canonical (single spaces, CRLF) and has no
+	// queue group marker.
 	Tail []byte
 }
 
-// HasHeaders reports whether the verb is one whose message carries a header block.
+// HasHeaders reports whether messages with this verb carry a header block.
 func (o *Op) HasHeaders() bool {
 	switch o.Verb {
 	case HPub, HMsg, RHMsg, LMsg:

@@ -2,42 +2,40 @@ package wire
 
 import "bytes"
 
-// Role says who wrote the bytes that a [Parser] reads, and thereby which verbs are legal.
+// Role identifies the sender of a [Parser]'s input, which determines the valid verbs.
 type Role uint8
 
 const (
-	// FromClient is what a client sends to its server.
+	// FromClient is traffic from a client to its server.
 	FromClient Role = iota
-	// FromRoute is what a server sends to another server of its cluster.
+	// FromRoute is traffic between the servers of a cluster.
 	FromRoute
-	// FromServer is what a server sends to a client.
+	// FromServer is traffic from a server to a client.
 	FromServer
 )
 
-// DefaultMaxControlLine is the limit of a line's arguments, in bytes, for what clients send if none
-// is set.
+// DefaultMaxControlLine is the default limit, in bytes, for the arguments of a client's line.
 const DefaultMaxControlLine = 4096
 
-// defaultControlLine is that limit for each role. What a route or a server sends is longer than
-// the client's line that it stems from, by an account, queue groups or a subscription ID, and the
-// INFO of a large cluster is longer than any of them.
+// defaultControlLine holds the default limit for each role. Routes and servers need more than clients: they
+// add an account, queue groups or a subscription ID to a client's line, and the INFO of a large cluster is
+// longer still.
 var defaultControlLine = [...]int{
 	FromClient: DefaultMaxControlLine,
 	FromRoute:  16 * DefaultMaxControlLine,
 	FromServer: 256 * DefaultMaxControlLine,
 }
 
-// maxIdleLine bounds the parts of a line that no limit of the protocol counts: the blanks between
-// a verb and its arguments, and whatever follows PING, PONG and +OK.
-const maxIdleLine = 64 << 10
+// maxPadding limits the parts of a line that MaxControlLine does not count: the whitespace between a verb and
+// its arguments, and any bytes after PING, PONG and +OK.
+const maxPadding = 64 << 10
 
-// Parser splits a stream of bytes into operations. It keeps no bytes: the caller holds them in a
-// buffer, and hands the unread part to [Parser.Next] again when more has arrived. The zero value
-// parses what clients send, without headers.
+// Parser splits a byte stream into operations. The caller owns the buffer, and passes the unparsed part to
+// [Parser.Next] again when more input has arrived. The zero value parses client input without headers.
 type Parser struct {
 	// Role is fixed for the life of a connection.
 	Role Role
-	// Headers permits HPUB. What is not permitted is an error before its payload is read.
+	// Headers permits HPUB. Without it, HPUB fails before its payload is read.
 	Headers bool
 	// DedicatedAccount is set on a route that carries a single account, whose operations then
 	// do not name it.
@@ -52,9 +50,9 @@ type Parser struct {
 	Op Op
 
 	verb    Verb     // verb of the incomplete operation at the start of the buffer, if known
-	start   int      // how much of that operation is known to be the verb and blanks behind it
-	scanned int      // how much of that operation is known to hold no line end
-	want    int      // length of that operation in bytes, if known
+	start   int      // length of its verb and the following whitespace, as far as scanned
+	scanned int      // number of its bytes already searched for a line ending
+	want    int      // its total length in bytes, if known
 	args    [][]byte // scratch for the tokens of a line
 }
 
@@ -62,13 +60,13 @@ type Parser struct {
 // 0 if b holds no complete operation: then the next call must begin with the same bytes, followed
 // by more. An error, which is always an [*Error], is final.
 func (p *Parser) Next(b []byte) (int, error) {
-	// The last payload byte but one decides: if it is not CR, waiting for more is pointless.
+	// Resume one byte before the end of the message: if the CR is missing, the error is already certain.
 	if len(b) < p.want-1 || len(b) == 0 {
 		return 0, nil
 	}
 	switch {
 	case p.verb != None:
-		// The line was incomplete before; next knows how far it has been read.
+		// The previous call found an incomplete operation, which next resumes.
 	case len(b) > 4 && b[0] == 'P' && b[1] == 'U' && b[2] == 'B' && b[3] == ' ' && p.Role == FromClient:
 		if n := p.fastPub(b, 4, Pub); n != 0 {
 			return n, nil
@@ -86,17 +84,16 @@ func (p *Parser) Next(b []byte) (int, error) {
 	return n, err
 }
 
-// Reset forgets an incomplete operation, so that the parser can serve another stream. What it
-// forgets is found again when the same bytes are read anew.
+// Reset discards the state of an incomplete operation, so that the parser can serve another stream. Parsing
+// the same bytes again restores the state.
 func (p *Parser) Reset() { p.verb, p.scanned, p.want = None, 0, 0 }
 
 // Want returns the length in bytes of the operation that the last call of Next found incomplete,
 // its payload and line ends included, or 0 if that is not known yet.
 func (p *Parser) Want() int { return p.want }
 
-// fastPub reads a PUB or RMSG that is complete and written canonically, as client libraries do, and
-// returns 0 for everything else. It serves the common case in a few searches that the standard
-// library does with vector instructions; next holds the rules.
+// fastPub parses a complete PUB or RMSG in the canonical form that client libraries write. It needs only a
+// few searches, which the standard library vectorizes. It returns 0 for any other input, which next handles.
 func (p *Parser) fastPub(b []byte, start int, verb Verb) int {
 	rest := b[start:]
 	lf := bytes.IndexByte(rest, '\n')
@@ -164,17 +161,17 @@ func (p *Parser) next(b []byte) (int, error) {
 	}
 	switch p.verb {
 	case Ping, Pong, OK:
-		return p.idleLine(b)
+		return p.skipLine(b)
 	}
 	start := p.start
 	for start < len(b) && isBlank(b[start]) {
 		start++
 	}
 	p.start = start
-	if start-len(verbNames[p.verb]) > maxIdleLine {
+	if start-len(verbNames[p.verb]) > maxPadding {
 		return 0, errControlLine
 	}
-	// The first byte behind the blanks belongs to the arguments whatever it is, even a line end.
+	// The first byte after the whitespace always belongs to the arguments, even if it is a line ending.
 	p.scanned = max(p.scanned, start+1)
 	if p.scanned >= len(b) {
 		return 0, nil
@@ -201,20 +198,20 @@ func (p *Parser) next(b []byte) (int, error) {
 	if isMessage(p.verb) {
 		return p.message(b, args, lf+1, crlf)
 	}
-	if err := p.line(args); err != nil {
+	if err := p.lineArgs(args); err != nil {
 		return 0, err
 	}
 	return lf + 1, nil
 }
 
-// idleLine reads PING, PONG and +OK, which may be followed by anything.
-func (p *Parser) idleLine(b []byte) (int, error) {
+// skipLine parses PING, PONG and +OK, and ignores the rest of the line.
+func (p *Parser) skipLine(b []byte) (int, error) {
 	lf := bytes.IndexByte(b[p.scanned:], '\n')
 	end := len(b)
 	if lf >= 0 {
 		end = p.scanned + lf
 	}
-	if end-p.start > maxIdleLine {
+	if end-p.start > maxPadding {
 		return 0, errControlLine
 	}
 	if lf < 0 {
@@ -225,7 +222,7 @@ func (p *Parser) idleLine(b []byte) (int, error) {
 	return end + 1, nil
 }
 
-// message reads the arguments of an operation with a payload, which begins at b[body].
+// message parses a message whose payload begins at b[body].
 func (p *Parser) message(b, args []byte, body int, crlf bool) (int, error) {
 	op := &p.Op
 	if op.Verb == HPub && !p.Headers {
@@ -248,7 +245,7 @@ func (p *Parser) message(b, args []byte, body int, crlf bool) (int, error) {
 	}
 	op.Payload = b[body:end]
 	if op.Tail != nil {
-		// messageArgs left the start of the tail; it ends behind the payload's CRLF.
+		// messageArgs found the start of the tail. Extend it through the payload's CRLF.
 		tail := body - len("\r\n") - len(op.Tail)
 		op.Tail = b[tail : end+2]
 	}

@@ -13,7 +13,7 @@ import (
 	"shoal/wire"
 )
 
-// Parsers as the tables name them; each case works on a copy.
+// The parsers for the test tables. Each case works on a copy.
 var (
 	client    = wire.Parser{Role: wire.FromClient, Headers: true}
 	route     = wire.Parser{Role: wire.FromRoute}
@@ -21,7 +21,7 @@ var (
 	server    = wire.Parser{Role: wire.FromServer}
 )
 
-// transcript is what one side of a connection writes and what must be understood of it.
+// transcript is parser input with its expected result.
 type transcript struct {
 	name string
 	p    wire.Parser
@@ -31,7 +31,7 @@ type transcript struct {
 	left int      // bytes of an incomplete operation at the end of in
 }
 
-// outcome is what a parser made of a stream of bytes.
+// outcome is the result of parsing a byte stream.
 type outcome struct {
 	ops  []string
 	ends []int // where in the stream each operation ends
@@ -40,14 +40,14 @@ type outcome struct {
 	left int
 }
 
-// replay feeds in to a copy of p as a connection would, with more bytes at each of the cuts, and
-// holds the parser to the contract of Next and Want on the way.
+// replay feeds in to a copy of p in pieces that end at cuts, as a connection would. It checks the contract of
+// Next and Want after each call.
 func replay(t testing.TB, p wire.Parser, in []byte, cuts []int) (got outcome) {
 	t.Helper()
 	pos := 0
 	for _, end := range append(slices.Clone(cuts), len(in)) {
 		for pos < end {
-			// Without spare capacity, whoever reads behind the input panics.
+			// Without spare capacity, slicing past the input panics.
 			b := in[pos:end:end]
 			before := p.Want()
 			n, err := p.Next(b)
@@ -78,7 +78,7 @@ func replay(t testing.TB, p wire.Parser, in []byte, cuts []int) (got outcome) {
 	return got
 }
 
-// everyByte cuts n bytes into pieces of one.
+// everyByte returns cuts that split n bytes into single bytes.
 func everyByte(n int) []int {
 	cuts := make([]int, n)
 	for i := range cuts {
@@ -87,8 +87,8 @@ func everyByte(n int) []int {
 	return cuts
 }
 
-// fineCuts is everyByte, but of a very long line it cuts the middle into larger pieces, to save
-// time; TestLongLinesByteByByte goes the whole way with a few.
+// fineCuts is like everyByte, but saves time with larger pieces in the middle of very long input.
+// TestLongLinesByteByByte covers a few long lines in full.
 func fineCuts(n int) (cuts []int) {
 	const long, edge, piece = 3 * wire.DefaultMaxControlLine, 300, 97
 	for i := 0; i < n; i++ {
@@ -110,7 +110,7 @@ func randomCuts(r *rand.Rand, n int) []int {
 	return cuts
 }
 
-// sameOutcome fails unless both replays understood the same.
+// sameOutcome fails unless both replays have the same result.
 func sameOutcome(t testing.TB, what string, a, b outcome) {
 	t.Helper()
 	if !slices.Equal(a.ops, b.ops) || !slices.Equal(a.ends, b.ends) {
@@ -142,19 +142,19 @@ func checkError(t testing.TB, err error, want string) {
 	case !errors.As(err, &e):
 		t.Fatalf("error %v, want %q", err, want)
 	case e.Error() == "":
-		t.Fatal("error says nothing")
+		t.Fatal("error text is empty")
 	case e.Reply == want && want != "":
 	case e.Reply != "" || want == "" || !strings.Contains(e.Reason, want):
 		t.Fatalf("error %#v, want %q", e, want)
 	}
 }
 
-// show renders every field of an operation that is set; for a verb whose arguments have fields of
-// their own it leaves out Arg.
+// show renders the non-zero fields of an operation. It omits Arg if the arguments are parsed into other
+// fields.
 func show(o *wire.Op) string {
 	s := []byte(o.Verb.String())
 	if o.Verb == wire.RHMsg {
-		s = []byte("RHMSG") // to tell it from the HMSG that a client gets
+		s = []byte("RHMSG") // distinct from the HMSG that a client receives
 	}
 	field := func(name string, v []byte) {
 		if v != nil {
@@ -188,7 +188,7 @@ func show(o *wire.Op) string {
 	return string(s)
 }
 
-// list makes the ops of a transcript.
+// list is shorthand for the ops of a transcript.
 func list(ops ...string) []string { return ops }
 
 // limit returns p with limits, where 0 is the default.

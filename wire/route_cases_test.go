@@ -2,7 +2,7 @@ package wire_test
 
 import "shoal/wire"
 
-// routeTranscripts are about interest and the verbs of the handshake.
+// routeTranscripts covers the handshake and the interest verbs.
 var routeTranscripts = []transcript{
 	{name: "route handshake", p: route,
 		in: "CONNECT {\"cluster\":\"C\"}\r\nINFO {\"server_id\":\"X1\"} \r\nINFO {}\r\nPING\r\nPONG\r\n+OK\r\n-ERR 'x'\r\n",
@@ -32,30 +32,30 @@ var routeTranscripts = []transcript{
 			`LS- origin="LC" acct="ACC" subj="t.d"`, `LS- origin="LC" acct="ACC" subj="t.d" q="q"`)},
 	{name: "A+ and A-", p: route, in: "A+ foo\r\na- foo\nA+\tx y \r\n",
 		ops: list(`A arg="+ foo"`, `A arg="- foo"`, `A arg="+\tx y "`)},
-	{name: "A cut off", p: route, in: "A", left: 1},
-	{name: "A+ cut off", p: route, in: "A+", left: 2},
+	{name: "A truncated", p: route, in: "A", left: 1},
+	{name: "A+ truncated", p: route, in: "A+", left: 2},
 
 	{name: "RS+ without subject", p: route, in: "RS+ $G\r\n", err: "bad arguments of RS+"},
-	{name: "RS+ of nothing", p: route, in: "RS+ \r\n", err: "bad arguments of RS+"},
+	{name: "RS+ without arguments", p: route, in: "RS+ \r\n", err: "bad arguments of RS+"},
 	{name: "RS+ without weight", p: route, in: "RS+ $G foo q\r\n", err: "bad arguments of RS+"},
 	{name: "RS+ with a blank for the weight", p: route, in: "RS+ $G foo q \r\n", ops: list(`RS+ acct="$G" subj="foo" q="q" max=1`)},
 	{name: "RS+ with too many", p: route, in: "RS+ $G foo q 1 2\r\n", err: "bad arguments of RS+"},
 	{name: "RS+ with CR", p: route, in: "RS+ $G a\rb\r\n", err: "bad arguments of RS+"},
 	{name: "RS- without subject", p: route, in: "RS- $G\r\n", err: "bad arguments of RS-"},
 	{name: "RS- with weight", p: route, in: "RS- $G foo q 1\r\n", err: "bad arguments of RS-"},
-	{name: "LS+ of nothing", p: route, in: "LS+ \n\n", err: "bad arguments of LS+"},
+	{name: "LS+ without arguments", p: route, in: "LS+ \n\n", err: "bad arguments of LS+"},
 	{name: "LS+ without account", p: route, in: "LS+ LC\r\n", err: "bad arguments of LS+"},
 	{name: "LS+ without subject", p: route, in: "LS+ LC $G\r\n", err: "bad arguments of LS+"},
 	{name: "LS+ without weight", p: route, in: "LS+ LC $G foo q\r\n", err: "bad arguments of LS+"},
 	{name: "LS- without origin", p: route, in: "LS- $G gone\r\n", err: "bad arguments of LS-"},
 	{name: "dedicated RS+ with account", p: dedicated, in: "RS+ ACC foo\r\n", err: "bad arguments of RS+"},
-	{name: "dedicated RS+ of nothing", p: dedicated, in: "RS+ \r\n", err: "bad arguments of RS+"},
+	{name: "dedicated RS+ without arguments", p: dedicated, in: "RS+ \r\n", err: "bad arguments of RS+"},
 	{name: "dedicated LS+ without subject", p: dedicated, in: "LS+ LC\r\n", err: "bad arguments of LS+"},
 	{name: "RS+ without blank", p: route, in: "RS+\r\n", err: wire.TextUnknownOp},
 	{name: "RS without sign", p: route, in: "RS $G foo\r\n", err: wire.TextUnknownOp},
 	{name: "A without sign", p: route, in: "A foo\r\n", err: wire.TextUnknownOp},
 	{name: "A+ without blank", p: route, in: "A+x\r\n", err: wire.TextUnknownOp},
-	{name: "A+ and CRLF at once", p: route, in: "A+\r\n", err: wire.TextUnknownOp},
+	{name: "A+ directly followed by CRLF", p: route, in: "A+\r\n", err: wire.TextUnknownOp},
 	{name: "PUB on route", p: route, in: "PUB a 0\r\n\r\n", err: wire.TextUnknownOp},
 	{name: "HPUB on route", p: route, in: "HPUB a 0 0\r\n\r\n", err: wire.TextUnknownOp},
 	{name: "SUB on route", p: route, in: "SUB a RSID:1:1\r\n", err: wire.TextUnknownOp},
@@ -79,7 +79,7 @@ var routeMessageTranscripts = []transcript{
 		ops: list(`RMSG acct="$G" subj="p" reply="+" size="2" pay="hi" tail="+ 2\r\nhi\r\n"`)},
 	{name: "RMSG with + without groups", p: route, in: "RMSG $G p + rep 2\r\nhi\r\n",
 		ops: list(`RMSG acct="$G" subj="p" reply="rep" size="2" pay="hi"`)},
-	{name: "RMSG of nothing", p: route, in: "RMSG $G p 0\r\n\r\n",
+	{name: "RMSG with empty payload", p: route, in: "RMSG $G p 0\r\n\r\n",
 		ops: list(`RMSG acct="$G" subj="p" size="0" pay="" tail="0\r\n\r\n"`)},
 	{name: "RMSG with blanks", p: route, in: "rmsg\t$G  p 2\r\nhi\r\nRMSG $G p  2\r\nhi\r\nRMSG $G p 2\nhi\r\nRMSG  $G p 2 \r\nhi\r\n",
 		ops: list(`RMSG acct="$G" subj="p" size="2" pay="hi"`, `RMSG acct="$G" subj="p" size="2" pay="hi"`,
@@ -88,7 +88,7 @@ var routeMessageTranscripts = []transcript{
 		ops: list(`RMSG acct="$G" subj="p" size="2" pay="hi"`, `RMSG acct="$G" subj="p" size="2" pay="hi"`)},
 	{name: "rmsg", p: route, in: "rMSG $G p r 2\r\nhi\r\n",
 		ops: list(`RMSG acct="$G" subj="p" reply="r" size="2" pay="hi" tail="r 2\r\nhi\r\n"`)},
-	// Clients of nats-server can put CR into a subject. That must not cost us the route.
+	// Clients of nats-server can put CR into a subject. That must not close the route.
 	{name: "RMSG with CR in subject and reply", p: route, in: "RMSG $G p\rp r\rr 2\r\nhi\r\n",
 		ops: list(`RMSG acct="$G" subj="p\rp" reply="r\rr" size="2" pay="hi" tail="r\rr 2\r\nhi\r\n"`)},
 

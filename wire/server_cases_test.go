@@ -2,7 +2,7 @@ package wire_test
 
 import "shoal/wire"
 
-// serverTranscripts are what a client reads.
+// serverTranscripts covers traffic from a server to a client.
 var serverTranscripts = []transcript{
 	{name: "greeting", p: server, in: "INFO {\"server_id\":\"X\",\"port\":4222} \r\nPONG\r\n+OK\r\nPING\r\n",
 		ops: list(`INFO arg="{\"server_id\":\"X\",\"port\":4222}"`, `PONG`, `+OK`, `PING`)},

@@ -10,7 +10,7 @@ import (
 	"shoal/wire"
 )
 
-// transcripts are all tables.
+// transcripts combines all tables.
 var transcripts = slices.Concat(
 	clientTranscripts, clientLineTranscripts, clientErrorTranscripts,
 	routeTranscripts, routeMessageTranscripts, serverTranscripts, limitTranscripts(),
@@ -48,9 +48,9 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-// An operation must be found as soon as its last byte is there: a server that waits for one more
-// answers nobody.
-func TestNothingIsLate(t *testing.T) {
+// Next must return an operation as soon as its last byte arrives. Waiting for another byte would stall the
+// connection.
+func TestNoLookahead(t *testing.T) {
 	for _, c := range transcripts {
 		in := []byte(c.in)
 		p := c.p
@@ -92,16 +92,16 @@ func TestLongLinesByteByByte(t *testing.T) {
 	}
 }
 
-// What lies behind the input must not matter: it is what an earlier read has left there.
-func TestNothingBehindInputIsRead(t *testing.T) {
+// Stale bytes after the input, left by an earlier read, must not affect the result.
+func TestNoReadPastInput(t *testing.T) {
 	poisons := []string{"", "\n", "\r\n", "\r\n\r\n", "1\r\n", " 1\r\nx\r\n", "x", "PING\r\n", "\x00"}
 	for _, c := range transcripts {
 		if len(c.in) > 4096 {
-			continue // the limits have transcripts with short twins
+			continue // shorter transcripts cover the same limits
 		}
 		var first outcome
 		for i, poison := range poisons {
-			got := prefixes(t, c.p, c.in, poison)
+			got := replayPoisoned(t, c.p, c.in, poison)
 			if i == 0 {
 				first = got
 				continue
@@ -114,8 +114,8 @@ func TestNothingBehindInputIsRead(t *testing.T) {
 	}
 }
 
-// prefixes replays in byte by byte, each time from a fresh array in which poison follows.
-func prefixes(t *testing.T, p wire.Parser, in, poison string) (got outcome) {
+// replayPoisoned replays in byte by byte, each time from a new array with poison after the input.
+func replayPoisoned(t *testing.T, p wire.Parser, in, poison string) (got outcome) {
 	pos := 0
 	for end := 1; end <= len(in); end++ {
 		b := append([]byte(in[pos:end]), poison...)[:end-pos]
@@ -137,8 +137,7 @@ func prefixes(t *testing.T, p wire.Parser, in, poison string) (got outcome) {
 	return got
 }
 
-// The parser remembers what it has seen of an incomplete operation; nothing of that may leak into
-// the next one.
+// The state of an incomplete operation must not leak into the next operation.
 func TestParserIsReusable(t *testing.T) {
 	byConfig := map[string][]transcript{}
 	for _, c := range transcripts {
@@ -169,7 +168,7 @@ func TestParserIsReusable(t *testing.T) {
 	}
 }
 
-// After Reset, whatever was incomplete must not colour the next stream.
+// After Reset, an incomplete operation must not affect the next stream.
 func TestReset(t *testing.T) {
 	for _, partial := range []string{"PUB   a 10\r\nxyz", "PING", "HPUB a", "CONNECT   ", "SUB \n"} {
 		for _, in := range []string{"PUB b 1\r\nx\r\n", "SUB a 1\r\n", "PING\r\n", "hpub a 0 0\r\n\r\n"} {

@@ -1,6 +1,6 @@
 package wire
 
-// legalVerbs lists what each role may write.
+// legalVerbs lists the verbs that each role may send.
 var legalVerbs = [...][]Verb{
 	FromClient: {Pub, HPub, Sub, Unsub, Ping, Pong, Connect, Info, OK, Err},
 	FromRoute: {
@@ -10,8 +10,8 @@ var legalVerbs = [...][]Verb{
 	FromServer: {Msg, HMsg, Ping, Pong, OK, Err, Info},
 }
 
-// matchVerb reads the verb at the start of b and returns its length. It returns None if b is the
-// beginning of a verb, and false if it is the beginning of none.
+// matchVerb returns the verb at the start of b and its length. The verb is None if more input is needed. ok
+// is false if b cannot start a valid verb.
 func (p *Parser) matchVerb(b []byte) (verb Verb, n int, ok bool) {
 	for _, v := range legalVerbs[p.Role] {
 		name := verbNames[v]

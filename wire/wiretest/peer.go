@@ -1,4 +1,3 @@
-// Package wiretest writes for tests what servers might send that mean harm.
 package wiretest
 
 import (
@@ -6,18 +5,18 @@ import (
 	"strings"
 )
 
-// Routed returns operations by which a server sends messages, and tells and withdraws interest. Each of the choices
-// decides about a part of one. owed is a subject by which somebody awaits an answer, if there is any.
-func Routed(choices []byte, owed string) string {
+// Routed returns a sequence of route operations: messages and interest changes. Each byte of choices selects
+// one part of an operation. pendingReply is the reply subject of an outstanding request, if there is one.
+func Routed(choices []byte, pendingReply string) string {
 	accounts := []string{"A", "B", "C", "$G", "$SYS", "NEW"}
 	subjects := []string{
 		"deliver.x", "deliver.orders.of.a.customer.with.a.long.name", "p.tea.eur", "ask", "list.x", "m.x", "told",
 		"d.x", "l.x", "a.much.longer.question", "price.in.eur.of.tea", "x", "r", "a.b", "a..b", "$SYS.REQ.USER.INFO",
-		"_R_.x", owed, "none", strings.Repeat("long.", 200) + "x",
+		"_R_.x", pendingReply, "none", strings.Repeat("long.", 200) + "x",
 	}
 	interests := append([]string{">", "*", "deliver.>", "p.*.*", "_R_.>", "*.*", "d.>"}, subjects...)
 	replies := []string{
-		"", "r", "d.x", owed, "_R_.x", "|", "+", "a..b",
+		"", "r", "d.x", pendingReply, "_R_.x", "|", "+", "a..b",
 		"$JS.ACK.S.C.1.1.1.17.4@ev", "$JS.ACK.S.C.1.1.1.17.4@the.subject.by.which.it.was.published.first",
 		"$JS.ACK.S.C.1.1.1.17.4", "$JS.ACK.S.C.1.1.1.17.4@", "$JS.ACK.D.HASH.S.C.1.1.1.17.4.x@ev", "$JS.ACK.D.HASH.S.C.1.1.1.17.4@ev",
 		"$JS.ACK.a@b.c@d.1.1.1.17.4@ev", "$JS.ACK.S.C.1.1.1.17@ev", "$JS.ACK........@@", "$JS.ACK.@",
@@ -28,7 +27,7 @@ func Routed(choices []byte, owed string) string {
 		"NATS/1.0\r\nNats-Trace-Dest: to.x\r\n\r\n", "NATS/1.0\r\nNats-Trace-Dest: a 1 2\nb\r\n\r\n",
 		"NATS/1.0\r\nNats-Trace-Dest: deliver.to\r\nNats-Trace-Hop: 1.2\r\nNats-Trace-Only: 1\r\n\r\n",
 		"NATS/1.0\r\nNats-Trace-Dest: trace disabled\r\n\r\n", "NATS/1.0\r\ntraceparent: 00-a-b-01\r\n\r\n",
-		"NATS/1.0\r\nNats-Request-Info: {}\r\nNats-Trace-Dest: " + owed + "\r\n\r\n",
+		"NATS/1.0\r\nNats-Request-Info: {}\r\nNats-Trace-Dest: " + pendingReply + "\r\n\r\n",
 	}
 	payloads := []string{"", "hi", "\r\n", "MSG x 1 2\r\nhi\r\n", strings.Repeat("x", 5000)}
 
