@@ -46,7 +46,7 @@ func forSizes(b *testing.B, f func(b *testing.B, patterns []string, subjects [][
 
 var subscriber = new(int)
 
-func filled(patterns []string) *Index[*int] {
+func indexWith(patterns []string) *Index[*int] {
 	x := NewIndex[*int]()
 	for _, p := range patterns {
 		x.Insert(p, "", subscriber)
@@ -73,7 +73,7 @@ func BenchmarkRemove(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			if i %= len(patterns); i == 0 {
 				b.StopTimer()
-				x = filled(patterns)
+				x = indexWith(patterns)
 				b.StartTimer()
 			}
 			if !x.Remove(patterns[i], "", subscriber) {
@@ -122,29 +122,29 @@ func benchMatch(b *testing.B, x *Index[*int], subjects [][]byte, want int) {
 // BenchmarkMatch matches all subjects in random order.
 func BenchmarkMatch(b *testing.B) {
 	forSizes(b, func(b *testing.B, patterns []string, subjects [][]byte) {
-		benchMatch(b, filled(patterns), subjects, 1)
+		benchMatch(b, indexWith(patterns), subjects, 1)
 	})
 }
 
 // BenchmarkMatchHot matches 512 subjects over and over.
 func BenchmarkMatchHot(b *testing.B) {
 	forSizes(b, func(b *testing.B, patterns []string, subjects [][]byte) {
-		benchMatch(b, filled(patterns), subjects[:512], 1)
+		benchMatch(b, indexWith(patterns), subjects[:512], 1)
 	})
 }
 
-// BenchmarkMatchMiss matches subjects that nobody subscribed to.
+// BenchmarkMatchMiss matches subjects that have no subscribers.
 func BenchmarkMatchMiss(b *testing.B) {
 	forSizes(b, func(b *testing.B, patterns []string, subjects [][]byte) {
 		for i, s := range subjects {
 			subjects[i] = bytes.Replace(s, []byte("device"), []byte("sensor"), 1)
 		}
-		benchMatch(b, filled(patterns), subjects, 0)
+		benchMatch(b, indexWith(patterns), subjects, 0)
 	})
 }
 
 func BenchmarkFresh(b *testing.B) {
-	x := filled([]string{"a.b"})
+	x := indexWith([]string{"a.b"})
 	s := x.Stamp([]byte("a.b"))
 	for b.Loop() {
 		if !x.Fresh(s) {
@@ -154,21 +154,20 @@ func BenchmarkFresh(b *testing.B) {
 }
 
 func BenchmarkStamp(b *testing.B) {
-	x := filled([]string{"a.b"})
+	x := indexWith([]string{"a.b"})
 	s := []byte("region.17.device.4711.status")
 	for b.Loop() {
 		x.Stamp(s)
 	}
 }
 
-// BenchmarkBytes reports the memory an entry takes, without its subject and,
-// as total, with it.
+// BenchmarkBytes reports the memory per entry, without and with its subject.
 func BenchmarkBytes(b *testing.B) {
 	forSizes(b, func(b *testing.B, patterns []string, _ [][]byte) {
-		for b.Loop() { // not what is measured
+		for b.Loop() { // time is not measured
 		}
 		before := heap()
-		x := filled(patterns)
+		x := indexWith(patterns)
 		b.ReportMetric(float64(heap()-before)/float64(len(patterns)), "B/entry")
 		runtime.KeepAlive(x)
 		x = nil

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestConcurrent matches while entries are inserted and removed. Those that
-// are there throughout have negative values and must be found each time, once.
+// TestConcurrent matches while entries are inserted and removed. The permanent entries have negative values,
+// and every match must find each of them exactly once.
 func TestConcurrent(t *testing.T) {
 	const rounds = 2000
 	x := NewIndex[int]()
@@ -124,8 +124,8 @@ func checkKept(t *testing.T, what string, list []int, n int) {
 	}
 }
 
-// TestFreshConcurrent uses a result for as long as its stamp is fresh. It must
-// have each entry inserted in turn, from when Insert returns.
+// TestFreshConcurrent caches a result while its stamp is fresh. The result must contain each entry as soon as
+// Insert has returned.
 func TestFreshConcurrent(t *testing.T) {
 	const last = 2000
 	x := NewIndex[int]()

@@ -5,25 +5,22 @@ import (
 	"unsafe"
 )
 
-// Index has the subscribers to subjects, as values of type V. All its methods
-// may be called by several goroutines at once, and those that do not change
-// the index never wait for one another or for those that do.
+// Index maps subjects to subscribers of type V. It is safe for concurrent use, and reads are lock-free.
 //
-// An entry is a subject, the name of a queue group, empty for none, and a
-// value. The same value may be in many entries.
+// An entry consists of a subject, a queue group name (empty for none) and a value. The same value may be in
+// many entries.
 type Index[V comparable] struct {
 	literals literals[V]
 	patterns trie[V]
 	changes  generations
 	n        atomic.Int64
-	inserted atomic.Uint64 // entries ever
+	inserted atomic.Uint64 // total number of insertions
 }
 
 // NewIndex returns an empty index.
 func NewIndex[V comparable]() *Index[V] { return new(Index[V]) }
 
-// Insert adds an entry. It reports whether the index changed, which it does
-// not if it has the entry or if subject is not Valid.
+// Insert adds an entry. It returns false if the entry already exists or subject is not [Valid].
 func (x *Index[V]) Insert(subject, queue string, v V) bool {
 	if !Valid(subject) {
 		return false
@@ -41,7 +38,7 @@ func (x *Index[V]) Insert(subject, queue string, v V) bool {
 	return true
 }
 
-// Remove removes an entry. It reports whether the index had it.
+// Remove removes an entry and reports whether it existed.
 func (x *Index[V]) Remove(subject, queue string, v V) bool {
 	if !Valid(subject) {
 		return false
@@ -58,29 +55,26 @@ func (x *Index[V]) Remove(subject, queue string, v V) bool {
 	return true
 }
 
-// Match replaces the contents of r by the subscribers that a message published
-// to subject goes to, in no particular order. It allocates only if the
-// capacity of r does not suffice. Entries that are inserted or removed
-// meanwhile may be in r or not.
+// Match replaces the contents of r with the subscribers that match subject, in no particular order. It
+// allocates only if r is too small. It may or may not see concurrent changes.
 func (x *Index[V]) Match(subject []byte, r *Result[V]) {
 	r.reset()
-	s := view(subject)
+	s := unsafeString(subject)
 	x.literals.match(s, r)
 	if !x.patterns.empty() && Publishable(s) {
 		x.patterns.match(s, r)
 	}
 }
 
-// Stamp returns the stamp of a Match of subject that begins afterwards.
-func (x *Index[V]) Stamp(subject []byte) Stamp { return x.changes.stamp(view(subject)) }
+// Stamp returns the current stamp of subject. Call it before the Match whose result is cached.
+func (x *Index[V]) Stamp(subject []byte) Stamp { return x.changes.stamp(unsafeString(subject)) }
 
-// Fresh reports whether the result of the Match that s was taken for is still
-// what Match finds. Now and then it reports false although it is.
+// Fresh reports whether the match result with the stamp s is still valid. It may report false for a valid
+// result.
 func (x *Index[V]) Fresh(s Stamp) bool { return x.changes.fresh(s) }
 
-// Invalidate makes the stamps of all subjects that pattern matches stale, as if
-// one of its entries had changed. It is for values that have changed what they
-// mean.
+// Invalidate makes the stamps of all subjects that match pattern stale. Use it when a subscriber has changed
+// in a way that affects cached results.
 func (x *Index[V]) Invalidate(pattern string) { x.changes.bump(pattern) }
 
 // Len returns the number of entries.
@@ -89,9 +83,8 @@ func (x *Index[V]) Len() int { return int(x.n.Load()) }
 // Inserted returns the number of entries that were ever inserted.
 func (x *Index[V]) Inserted() uint64 { return x.inserted.Load() }
 
-// All calls yield for the entries, in no particular order, until it returns
-// false. Entries that are inserted or removed meanwhile may be among them or
-// not.
+// All calls yield for each entry, in no particular order, until yield returns false. It may or may not see
+// concurrent changes.
 func (x *Index[V]) All(yield func(subject, queue string, v V) bool) {
 	var r Result[V]
 	entries := func(subject string, s *subs[V]) bool {
@@ -116,5 +109,5 @@ func (x *Index[V]) All(yield func(subject, queue string, v V) bool) {
 	}
 }
 
-// view returns b as a string that is valid only until b changes.
-func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+// unsafeString returns b as a string without copying. The string is valid only until b changes.
+func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

@@ -15,7 +15,7 @@ type entry struct {
 	v              int
 }
 
-// model is what an Index should do, in the plainest way.
+// model is a naive reference implementation of Index.
 type model map[entry]bool
 
 func (m model) match(subject string) *Result[int] {
@@ -36,7 +36,7 @@ func (m model) match(subject string) *Result[int] {
 	return r
 }
 
-// equal compares results, which it sorts.
+// equal sorts two results and compares them.
 func equal(a, b *Result[int]) bool {
 	for _, r := range []*Result[int]{a, b} {
 		slices.Sort(r.Plain)
@@ -59,8 +59,7 @@ func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x, m := NewIndex[int](), make(model)
 		var got Result[int]
-		// change makes a change and checks that no result that differs after
-		// it has a fresh stamp.
+		// change calls f and checks that a stamp goes stale if its result has changed.
 		change := func(t *rapid.T, f func()) {
 			s := subject.Draw(t, "stamp of")
 			stamp, before := x.Stamp([]byte(s)), m.match(s)
@@ -123,7 +122,7 @@ func TestModel(t *testing.T) {
 					t.Fatalf("All yields %d entries, Len is %d, want %d", len(all), x.Len(), len(m))
 				}
 				if len(m) == 0 && !isEmpty(x) {
-					t.Fatal("something is left of an index without entries")
+					t.Fatal("an index without entries still holds memory")
 				}
 			},
 		})
@@ -196,7 +195,7 @@ func TestManyQueues(t *testing.T) {
 	}
 }
 
-func TestQueueEnds(t *testing.T) {
+func TestEmptyQueueIsRemoved(t *testing.T) {
 	s := newSubs("", 1)
 	with, _ := s.add("q", 2)
 	with.add("q", 3)

@@ -2,13 +2,13 @@ package subjects
 
 import "sync"
 
-// literals has the subscribers to subjects without wildcards.
+// literals holds the subscribers to subjects without wildcards.
 type literals[V comparable] struct {
 	shards [literalShards]literalShard[V]
 }
 
 type literalShard[V comparable] struct {
-	mu    sync.Mutex // held to change subs, and not to read it
+	mu    sync.Mutex // serializes writes to table; reads need no lock
 	table table[subs[V]]
 }
 

@@ -2,7 +2,7 @@ package subjects
 
 import "strings"
 
-// Intersect returns the pattern of the subjects that match both of two patterns, and whether there are any.
+// Intersect returns the pattern for the subjects that match both a and b, and reports whether there are any.
 func Intersect(a, b string) (string, bool) {
 	if !Valid(a) || !Valid(b) {
 		return "", false
@@ -30,8 +30,8 @@ func Intersect(a, b string) (string, bool) {
 	}
 }
 
-// Covers reports whether everything that matches pattern b matches a as well. A subject is a pattern
-// that only it matches.
+// Covers reports whether every subject that matches b also matches a. Either pattern may be a literal
+// subject.
 func Covers(a, b string) bool {
 	for {
 		x, restA, moreA := cut(a)

@@ -2,73 +2,73 @@ package subjects
 
 import "slices"
 
-// Result is what Index.Match found. It may be used again and again, and keeps
-// what it refers to in memory meanwhile.
+// Result holds the subscribers found by [Index.Match]. It can be reused. Its buffers keep earlier subscribers
+// reachable for the garbage collector.
 type Result[V comparable] struct {
-	Plain  []V        // outside of queue groups, one for each entry in the index
-	Queues []Group[V] // one for each name, none of them empty
+	Plain  []V        // subscribers without a queue group, one per entry
+	Queues []Group[V] // one group per name; no group is empty
 
-	places map[string]int // in Queues, by name; empty while these are few
+	byName map[string]int // index in Queues by name; empty for fewer than minMapQueues groups
 }
 
 // Group is a queue group.
 type Group[V comparable] struct {
 	Name    string
-	Members []V // one for each entry in the index
+	Members []V // one per entry
 }
 
-const fewQueues = 16 // that many names are compared one by one
+const minMapQueues = 16 // fewer groups are searched linearly
 
 func (r *Result[V]) reset() {
 	r.Plain = r.Plain[:0]
 	r.Queues = r.Queues[:0]
-	clear(r.places)
+	clear(r.byName)
 }
 
-// add appends to the group of that name.
+// add appends members to the named group.
 func (r *Result[V]) add(name string, members *set[V]) {
-	i := r.place(name)
+	i := r.indexOf(name)
 	if i == len(r.Queues) {
 		r.Queues = slices.Grow(r.Queues, 1)[:i+1]
-		g := &r.Queues[i] // has a list to use again, perhaps
+		g := &r.Queues[i] // may have a slice to reuse
 		g.Name, g.Members = name, g.Members[:0]
 	}
 	g := &r.Queues[i]
 	g.Members = members.appendTo(g.Members)
 	if len(g.Members) == 0 {
-		r.Queues = r.Queues[:i] // the last member left meanwhile
-	} else if len(r.places) > 0 {
-		r.places[name] = i
+		r.Queues = r.Queues[:i] // the last member was removed concurrently
+	} else if len(r.byName) > 0 {
+		r.byName[name] = i
 	}
 }
 
-// Members returns the members of the group of that name, none if it is not there.
+// Members returns the members of the named group, or nil if there is no such group.
 func (r *Result[V]) Members(name string) []V {
-	if i := r.place(name); i < len(r.Queues) {
+	if i := r.indexOf(name); i < len(r.Queues) {
 		return r.Queues[i].Members
 	}
 	return nil
 }
 
-// place returns the index of a group in Queues, or their number if it is new.
-func (r *Result[V]) place(name string) int {
+// indexOf returns the index of the named group in Queues, or len(Queues) if it is absent.
+func (r *Result[V]) indexOf(name string) int {
 	n := len(r.Queues)
-	if n < fewQueues {
+	if n < minMapQueues {
 		i := slices.IndexFunc(r.Queues, func(g Group[V]) bool { return g.Name == name })
 		if i < 0 {
 			return n
 		}
 		return i
 	}
-	if len(r.places) == 0 {
-		if r.places == nil {
-			r.places = make(map[string]int)
+	if len(r.byName) == 0 {
+		if r.byName == nil {
+			r.byName = make(map[string]int)
 		}
 		for i, g := range r.Queues {
-			r.places[g.Name] = i
+			r.byName[g.Name] = i
 		}
 	}
-	if i, ok := r.places[name]; ok {
+	if i, ok := r.byName[name]; ok {
 		return i
 	}
 	return n

@@ -6,15 +6,14 @@ import (
 	"sync/atomic"
 )
 
-// set is a set of values that is read without locks while it changes. Only one
-// goroutine may change it at a time. The zero set is empty.
+// set is a hash set for one writer and any number of lock-free readers. The zero set is empty.
 //
-// The values are spread by hash over buckets, a power of two of them, so that
-// a change copies one bucket only. A value stays in its bucket until it is
-// removed, or for good once other buckets took over.
+// The values are spread over a power-of-two number of buckets, so a change copies only one bucket. Values
+// never
+// move within a bucket array. A resize builds a new array and leaves the old one intact for its readers.
 type set[V comparable] struct {
 	buckets atomic.Pointer[[]bucket[V]] // nil before the first add
-	n       int                         // for the writer only
+	n       int                         // number of values; used only by the writer
 }
 
 // bucket is an immutable list, replaced by every change. It is nil if empty.
@@ -23,8 +22,8 @@ type bucket[V comparable] struct {
 }
 
 const (
-	bucketMax = 32 // values a bucket has on average when the set grows
-	bucketMin = 8  // and when it shrinks
+	maxBucketLoad = 32 // average bucket size above which the set grows
+	minBucketLoad = 8  // average bucket size below which the set shrinks
 )
 
 func (s *set[V]) add(v V) bool {
@@ -37,7 +36,7 @@ func (s *set[V]) add(v V) bool {
 		return false
 	}
 	b.append(v)
-	if s.n++; s.n > bucketMax*len(buckets) {
+	if s.n++; s.n > maxBucketLoad*len(buckets) {
 		s.resize(2 * len(buckets))
 	}
 	return true
@@ -60,7 +59,7 @@ func (s *set[V]) remove(v V) bool {
 		list = slices.Concat(list[:i], list[i+1:])
 		b.list.Store(&list)
 	}
-	if s.n--; s.n < bucketMin*len(buckets) && len(buckets) > 1 {
+	if s.n--; s.n < minBucketLoad*len(buckets) && len(buckets) > 1 {
 		s.resize(len(buckets) / 2)
 	}
 	return true

@@ -28,7 +28,7 @@ func TestSet(t *testing.T) {
 			widest = max(widest, len(*s.buckets.Load()))
 		}
 	}
-	if widest < limit/2/bucketMax {
+	if widest < limit/2/maxBucketLoad {
 		t.Errorf("at most %d buckets", widest)
 	}
 	for v := range want {

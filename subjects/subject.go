@@ -1,12 +1,7 @@
-// Package subjects matches subjects against the patterns subscribed to.
-//
-// A subject is a list of tokens separated by dots. In a subscribed subject,
-// also called a pattern, the token "*" stands for any one token and a last
-// token ">" for one or more. In a published subject they stand for themselves.
 package subjects
 
-// Valid reports whether s may be subscribed to: no token is empty, and ">" is
-// a token only in the last place.
+// Valid reports whether s is a valid subscription subject: no token is empty, and only the last token may be
+// ">".
 func Valid[T string | []byte](s T) bool {
 	for more := true; more; {
 		var token T
@@ -18,8 +13,7 @@ func Valid[T string | []byte](s T) bool {
 	return true
 }
 
-// Publishable reports whether a message published to s can match anything,
-// which takes that no token is empty.
+// Publishable reports whether s has no empty token. Otherwise a message published to s matches nothing.
 func Publishable[T string | []byte](s T) bool {
 	last := byte('.')
 	for i := range len(s) {
@@ -54,9 +48,8 @@ func NumTokens[T string | []byte](s T) int {
 	return n
 }
 
-// Match reports whether a message published to subject goes to those who
-// subscribed to pattern. A pattern that is not Valid matches nothing, and
-// nothing matches a subject that is not Publishable.
+// Match reports whether subject matches pattern. It returns false if pattern is not [Valid] or subject is not
+// [Publishable].
 func Match[P, S string | []byte](pattern P, subject S) bool {
 	if !Valid(pattern) || !Publishable(subject) {
 		return false
@@ -77,8 +70,7 @@ func Match[P, S string | []byte](pattern P, subject S) bool {
 	}
 }
 
-// cut splits s after its first token. more reports whether another token
-// follows, be it an empty one.
+// cut splits s after its first token. more reports whether another token follows, even an empty one.
 func cut[T string | []byte](s T) (token, rest T, more bool) {
 	for i := range len(s) {
 		if s[i] == '.' {

@@ -89,7 +89,7 @@ var matchTests = []struct {
 	{"foo*", "foobar", false},
 	{"foo.\x00", "foo.\x00", true},
 
-	// What is published to wildcards goes to those tokens only.
+	// Wildcards in a published subject are literal tokens.
 	{"foo.*", "foo.*", true},
 	{"foo.>", "foo.*", true},
 	{"foo.*", "foo.>", true},
@@ -113,7 +113,7 @@ var matchTests = []struct {
 	{"foo.*.bar", "foo..bar", false},
 	{"foo.>", "foo.", false},
 
-	// Nor does an invalid pattern.
+	// An invalid pattern matches nothing.
 	{"", "", false},
 	{"foo..bar", "foo..bar", false},
 	{"foo.>.bar", "foo.>.bar", false},
@@ -168,14 +168,14 @@ func FuzzMatch(f *testing.F) {
 			}
 		}
 		if !x.patterns.empty() || x.Len() != 0 {
-			t.Fatalf("something is left of %q", list)
+			t.Fatalf("the index is not empty after removing %q", list)
 		}
 	})
 }
 
 func simpleMatch(pattern, subject string) bool {
 	p, s := strings.Split(pattern, "."), strings.Split(subject, ".")
-	rest := p[len(p)-1] == ">" // before a token of the subject, which may be ">", takes its place
+	rest := p[len(p)-1] == ">" // check first: the loop below may replace "*" with a literal ">"
 	for i, token := range p {
 		if token == "" || token == ">" && i < len(p)-1 {
 			return false

@@ -1,18 +1,16 @@
 package subjects
 
-// subs is who subscribed under one subject, at least one. The struct itself is
-// immutable, what more points to is not.
+// subs holds the subscribers of one subject and is never empty. The struct is immutable, but *more is not.
 type subs[V comparable] struct {
-	one  V         // the only subscriber, outside of queue groups, if more is nil
+	one  V         // the only subscriber if more is nil; it has no queue group
 	more *lists[V] // all subscribers, otherwise
 }
 
-// lists is read without locks while it changes. Only one goroutine may change
-// it at a time.
+// lists holds plain and queue subscribers, for one writer and any number of lock-free readers.
 type lists[V comparable] struct {
 	plain  set[V]
-	queues table[set[V]] // by name, none of them empty
-	n      int           // for the writer only
+	queues table[set[V]] // by name; no group is empty
+	n      int           // number of subscribers; used only by the writer
 }
 
 func newSubs[V comparable](queue string, v V) subs[V] {
@@ -39,8 +37,8 @@ func (s *subs[V]) add(queue string, v V) (*subs[V], bool) {
 	return &subs[V]{more: l}, true
 }
 
-// remove removes v and returns the subs to use from now on, nil if nobody is
-// left. It reports whether v was there.
+// remove removes v and returns the subs to use from now on, or nil if no subscriber remains. It reports
+// whether v was present.
 func (s *subs[V]) remove(queue string, v V) (*subs[V], bool) {
 	if s.more == nil {
 		if queue == "" && v == s.one {

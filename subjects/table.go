@@ -2,21 +2,19 @@ package subjects
 
 import "sync/atomic"
 
-// table is a hash table that is read without locks while it changes. Only one
-// goroutine may change it at a time. The zero table is empty.
+// table is a hash table for one writer and any number of lock-free readers. The zero table is empty.
 type table[T any] struct {
 	slots atomic.Pointer[slots[T]] // nil when empty
 }
 
-// item is what a table has under a key.
+// item is a key-value pair in a table.
 type item[T any] struct {
 	key string
 	val T
 }
 
-// slots is an open-addressing array with linear probing. An item stays in its
-// slot until it is removed, or for good once other slots took over. At least
-// one slot is free, so that every search ends.
+// slots is an open-addressing array with linear probing. Items never move within it: a rebuild makes a new
+// array and leaves the old one intact for its readers. At least one slot is free, so every search ends.
 type slots[T any] struct {
 	list []slot[T]
 	live uint32 // slots with an item; for the writer only
@@ -24,20 +22,19 @@ type slots[T any] struct {
 }
 
 type slot[T any] struct {
-	tag  atomic.Uint32 // free, gone or the tag of the item's key
+	tag  atomic.Uint32 // free, tombstone or the tag of the item's key
 	item atomic.Pointer[item[T]]
 }
 
 const (
-	free = 0 // a search ends here
-	gone = 1 // the item was removed, a search goes on
+	free      = 0 // a search ends here
+	tombstone = 1 // the item was removed; a search continues
 )
 
-// tagOf makes a tag of a hash. It spares most looks at items of other keys,
-// and the hashing of all keys when slots are replaced.
+// tagOf converts a hash to a slot tag. Tags avoid most key comparisons, and avoid rehashing in a rebuild.
 func tagOf(hash uint64) uint32 { return uint32(hash) | 2 }
 
-// get returns the item under key, whose tag is passed as well, or nil.
+// get returns the item with the given key and tag, or nil.
 func (t *table[T]) get(key string, tag uint32) *item[T] {
 	s := t.slots.Load()
 	if s == nil {
@@ -47,7 +44,7 @@ func (t *table[T]) get(key string, tag uint32) *item[T] {
 	return it
 }
 
-// put sets the item under its key.
+// put inserts or replaces an item.
 func (t *table[T]) put(it *item[T], tag uint32) {
 	s := t.slots.Load()
 	if s != nil {
@@ -72,12 +69,12 @@ func (t *table[T]) remove(key string, tag uint32) {
 	if it == nil {
 		return
 	}
-	left := uint32(gone)
-	if s.list[s.after(i)].tag.Load() == free {
-		left = free // no search has to go past this slot
+	marker := uint32(tombstone)
+	if s.list[s.next(i)].tag.Load() == free {
+		marker = free // no search has to go past this slot
 		s.used--
 	}
-	s.list[i].tag.Store(left)
+	s.list[i].tag.Store(marker)
 	s.list[i].item.Store(nil)
 	s.live--
 	if s.live == 0 {
@@ -100,8 +97,7 @@ func (t *table[T]) all(yield func(*item[T]) bool) {
 	}
 }
 
-// rebuild replaces old, which may be nil, by slots half of which are free
-// after one more add.
+// rebuild replaces old, which may be nil, with an array that is half full after the next add.
 func (t *table[T]) rebuild(old *slots[T]) *slots[T] {
 	if old == nil {
 		old = new(slots[T])
@@ -118,10 +114,10 @@ func (t *table[T]) rebuild(old *slots[T]) *slots[T] {
 
 // find returns the item under key and its slot, or nil.
 func (s *slots[T]) find(key string, tag uint32) (int, *item[T]) {
-	for i := s.home(tag); ; i = s.after(i) {
+	for i := s.home(tag); ; i = s.next(i) {
 		switch s.list[i].tag.Load() {
 		case tag:
-			// The slot may have got another item since its tag was read.
+			// The slot may have been reused since its tag was read.
 			if it := s.list[i].item.Load(); it != nil && it.key == key {
 				return i, it
 			}
@@ -135,10 +131,10 @@ func (s *slots[T]) find(key string, tag uint32) (int, *item[T]) {
 func (s *slots[T]) add(it *item[T], tag uint32) {
 	i := s.home(tag)
 	for s.list[i].tag.Load() != free {
-		i = s.after(i)
+		i = s.next(i)
 	}
 	s.list[i].item.Store(it)
-	s.list[i].tag.Store(tag) // last, for readers to find the item behind it
+	s.list[i].tag.Store(tag) // stored last, so that a reader that sees the tag finds the item
 	s.live++
 	s.used++
 }
@@ -148,7 +144,7 @@ func (s *slots[T]) home(tag uint32) int {
 	return int(uint64(tag) * uint64(len(s.list)) >> 32)
 }
 
-func (s *slots[T]) after(i int) int {
+func (s *slots[T]) next(i int) int {
 	if i++; i < len(s.list) {
 		return i
 	}

@@ -33,7 +33,7 @@ func TestTable(t *testing.T) {
 					t.Fatalf("%d slots for %d items", len(s.list), n)
 				}
 			}
-			// The chance to remove changes, for the table to grow and shrink.
+			// Removals become more likely over time, so the table grows and then shrinks.
 			for i := range steps {
 				key := fmt.Sprint(rand.IntN(150))
 				if it := tab.get(key, tag(key)); it == nil {

@@ -10,37 +10,37 @@ import (
 	"strings"
 )
 
-// Transform makes one subject of another: of one that matches a pattern, by what the wildcards of the
-// pattern stand for. Its destination is a subject in which the n-th wildcard, counted from 1, is written
+// Transform rewrites subjects that match a source pattern. NATS calls this subject mapping. The destination
+// is a subject that may contain these tokens, where n numbers the source's "*" wildcards from 1:
 //
-//	$n or {{wildcard(n)}}      what it stands for
-//	{{partition(m,n,...)}}     a number below m, the same whenever these wildcards stand for the same
-//	{{split(n,sep)}}           it, with a dot in place of each sep
-//	{{splitFromLeft(n,i)}}     it, with a dot behind i characters; {{splitFromRight(n,i)}} from the end
-//	{{sliceFromLeft(n,i)}}     it, with a dot behind every i; {{sliceFromRight(n,i)}} from the end
-//	{{left(n,i)}}              its first i characters; {{right(n,i)}} its last
+//	$n or {{wildcard(n)}}      the token that wildcard n matched
+//	{{partition(m,n,...)}}     a hash of the listed wildcards' tokens, modulo m
+//	{{split(n,sep)}}           the token, split at each sep
+//	{{splitFromLeft(n,i)}}     the token, split after i characters; splitFromRight counts from the end
+//	{{sliceFromLeft(n,i)}}     the token, split every i characters; sliceFromRight counts from the end
+//	{{left(n,i)}}              the first i characters of the token; right takes the last i
 //	{{random(m)}}              a random number below m
 //
-// A last token ">" stands for what it stands for in the pattern, and if nothing else of this is used, the
-// tokens "*" of the destination are the wildcards in order. It is what NATS calls subject mapping.
+// A final ">" copies the tokens that the source's ">" matched. A destination without these functions may use
+// "*" to copy the wildcards in order.
 type Transform struct {
 	from   string
-	given  string // the destination as it was written
-	to     []piece
-	wild   []int // the tokens of from that are wildcards
+	toText string // the destination as it was written
+	to     []destToken
+	wild   []int // positions of the "*" tokens in from
 	tail   bool  // from ends with ">"
 	static string
 }
 
-// piece is a token of the destination: text, or what a function makes of wildcards.
-type piece struct {
+// destToken is a token of the destination: literal text, or a function of the source tokens.
+type destToken struct {
 	text string
-	make func(tokens []string) string
-	rest bool // what ">" stands for
+	eval func(tokens []string) string
+	rest bool // the token is ">"
 }
 
-// NewTransform returns the transform of subjects that match from. An error says what is wrong with
-// the destination.
+// NewTransform returns the transform from the pattern from to the destination to, or an error if either is
+// invalid.
 func NewTransform(from, to string) (*Transform, error) {
 	if !Valid(from) {
 		return nil, fmt.Errorf("%q is not a subject", from)
@@ -48,7 +48,7 @@ func NewTransform(from, to string) (*Transform, error) {
 	if to == "" || !Valid(to) {
 		return nil, fmt.Errorf("%q is not a subject", to)
 	}
-	t := &Transform{from: from, given: to}
+	t := &Transform{from: from, toText: to}
 	source := strings.Split(from, ".")
 	for i, token := range source {
 		switch token {
@@ -60,7 +60,7 @@ func NewTransform(from, to string) (*Transform, error) {
 	}
 	stars, functions := 0, false
 	for _, token := range splitDestination(to) {
-		p := piece{text: token}
+		p := destToken{text: token}
 		switch {
 		case token == ">":
 			if !t.tail {
@@ -72,13 +72,13 @@ func NewTransform(from, to string) (*Transform, error) {
 			if stars > len(t.wild) {
 				return nil, fmt.Errorf("%q has more wildcards than %q", to, from)
 			}
-			p.make = t.wildcard(stars)
+			p.eval = t.wildcard(stars)
 		default:
 			var err error
-			if p.make, err = t.function(token); err != nil {
+			if p.eval, err = t.function(token); err != nil {
 				return nil, fmt.Errorf("%q: %w", to, err)
 			}
-			functions = functions || p.make != nil
+			functions = functions || p.eval != nil
 		}
 		t.to = append(t.to, p)
 	}
@@ -111,26 +111,24 @@ func splitDestination(to string) []string {
 	return append(tokens, to[start:])
 }
 
-// Equal reports whether both make the same of every subject, as far as that shows from how they were
-// written.
+// Equal reports whether both transforms have the same source and destination text.
 func (t *Transform) Equal(other *Transform) bool {
-	return t.from == other.from && t.given == other.given
+	return t.from == other.from && t.toText == other.toText
 }
 
-// Pattern returns the pattern that all results match: the destination with a wildcard for everything
-// that is made.
+// Pattern returns the destination with "*" in place of each computed token.
 func (t *Transform) Pattern() string {
 	tokens := make([]string, len(t.to))
 	for i, p := range t.to {
-		if tokens[i] = p.text; p.make != nil {
+		if tokens[i] = p.text; p.eval != nil {
 			tokens[i] = "*"
 		}
 	}
 	return strings.Join(tokens, ".")
 }
 
-// Apply returns what becomes of subject, and whether it matches the pattern at all. subject may itself be
-// a pattern, of which the wildcards stand for themselves.
+// Apply returns the transformed subject and reports whether subject matches the source pattern. Wildcards in
+// subject are copied like other tokens.
 func (t *Transform) Apply(subject string) (string, bool) {
 	if !Covers(t.from, subject) {
 		return "", false
@@ -147,8 +145,8 @@ func (t *Transform) Apply(subject string) (string, bool) {
 		switch {
 		case p.rest:
 			b.WriteString(strings.Join(tokens[strings.Count(t.from, "."):], "."))
-		case p.make != nil:
-			b.WriteString(p.make(tokens))
+		case p.eval != nil:
+			b.WriteString(p.eval(tokens))
 		default:
 			b.WriteString(p.text)
 		}
@@ -156,14 +154,14 @@ func (t *Transform) Apply(subject string) (string, bool) {
 	return b.String(), true
 }
 
-// Reverse returns the transform that leads back, if there is one: all wildcards have to be found in
-// the destination as they are.
+// Reverse returns the inverse transform. It exists only if the destination uses every wildcard exactly once
+// and unmodified.
 func (t *Transform) Reverse() (*Transform, bool) {
 	source := strings.Split(t.from, ".")
-	at := make(map[int]int) // by wildcard of the source, that of the destination
+	at := make(map[int]int) // source wildcard number -> destination wildcard number
 	stars := 0
 	for _, p := range t.to {
-		if p.make == nil {
+		if p.eval == nil {
 			continue
 		}
 		stars++
@@ -183,12 +181,12 @@ func (t *Transform) Reverse() (*Transform, bool) {
 	return back, err == nil
 }
 
-// plainWildcard returns the number of the wildcard that a token stands for, 0 if it is more than that.
+// plainWildcard returns the number of the wildcard that token copies unmodified, or 0 for any other token.
 func (t *Transform) plainWildcard(token string, star int) int {
 	if token == "*" {
 		return star
 	}
-	if name, args, ok := call(token); ok && name == "wildcard" && len(args) == 1 {
+	if name, args, ok := parseCall(token); ok && name == "wildcard" && len(args) == 1 {
 		n, _ := strconv.Atoi(args[0])
 		return n
 	}
@@ -204,7 +202,7 @@ func (t *Transform) wildcard(n int) func([]string) string {
 	return func(tokens []string) string { return tokens[at] }
 }
 
-// function returns what a token of the destination makes, nil if it is just text.
+// function returns the function that computes a destination token, or nil for literal text.
 func (t *Transform) function(token string) (func([]string) string, error) {
 	if number, ok := strings.CutPrefix(token, "$"); ok {
 		n, err := strconv.Atoi(number)
@@ -216,10 +214,10 @@ func (t *Transform) function(token string) (func([]string) string, error) {
 		}
 		return t.wildcard(n), nil
 	}
-	name, args, ok := call(token)
+	name, args, ok := parseCall(token)
 	switch {
 	case !ok && strings.Contains(token, "{{"):
-		return nil, fmt.Errorf("%q is no function, write {{name(arguments)}}", token)
+		return nil, fmt.Errorf("%q is not a function, write {{name(arguments)}}", token)
 	case !ok:
 		return nil, nil
 	case name == "split" || name == "Split":
@@ -236,8 +234,8 @@ func (t *Transform) function(token string) (func([]string) string, error) {
 	return t.numeric(strings.ToLower(name), numbers)
 }
 
-// call takes a token apart that calls a function.
-func call(token string) (name string, args []string, ok bool) {
+// parseCall parses a token of the form {{name(arguments)}}.
+func parseCall(token string) (name string, args []string, ok bool) {
 	body, ok := strings.CutPrefix(token, "{{")
 	if !ok {
 		return "", nil, false
@@ -262,7 +260,7 @@ var errArguments = errors.New("wrong number of arguments")
 
 func (t *Transform) split(args []string) (func([]string) string, error) {
 	if len(args) != 2 || args[1] == "" || strings.ContainsAny(args[1], ". ") {
-		return nil, fmt.Errorf("split: %w, or a delimiter with a dot or a blank", errArguments)
+		return nil, fmt.Errorf("split: %w, or a delimiter with a dot or a space", errArguments)
 	}
 	n, err := strconv.Atoi(args[0])
 	if err != nil || n < 1 || n > len(t.wild) {
@@ -275,18 +273,18 @@ func (t *Transform) split(args []string) (func([]string) string, error) {
 	}, nil
 }
 
-// numeric returns a function whose arguments are all numbers.
+// numeric returns the named function for arguments that are all numbers.
 func (t *Transform) numeric(name string, args []int) (func([]string) string, error) {
 	switch name {
 	case "partition":
 		return t.partition(args)
 	case "random":
 		if len(args) != 1 || args[0] < 1 {
-			return nil, fmt.Errorf("random: %w, it takes one above 0", errArguments)
+			return nil, fmt.Errorf("random: %w, it takes one number above 0", errArguments)
 		}
 		return func([]string) string { return strconv.Itoa(rand.IntN(args[0])) }, nil
 	}
-	shape, ok := shapes[name]
+	fn, ok := tokenFuncs[name]
 	want := 2
 	switch {
 	case name == "wildcard":
@@ -304,10 +302,10 @@ func (t *Transform) numeric(name string, args []int) (func([]string) string, err
 	if name == "wildcard" {
 		return token, nil
 	}
-	return func(tokens []string) string { return shape(token(tokens), args[1]) }, nil
+	return func(tokens []string) string { return fn(token(tokens), args[1]) }, nil
 }
 
-// partition spreads over numbers by a hash that all servers share, FNV-1a.
+// partition returns the partition function. It uses FNV-1a, so that all servers agree.
 func (t *Transform) partition(args []int) (func([]string) string, error) {
 	if len(args) < 1 || args[0] < 1 || args[0] > math.MaxInt32 {
 		return nil, fmt.Errorf("partition: %w, it takes a number above 0 and wildcards", errArguments)
@@ -329,8 +327,8 @@ func (t *Transform) partition(args []int) (func([]string) string, error) {
 	}, nil
 }
 
-// shapes change the token that a wildcard stands for.
-var shapes = map[string]func(token string, n int) string{
+// tokenFuncs holds the functions that take a wildcard and a length, by lowercase name.
+var tokenFuncs = map[string]func(token string, n int) string{
 	"splitfromleft":  func(token string, n int) string { return cutAt(token, n) },
 	"splitfromright": func(token string, n int) string { return cutAt(token, len(token)-n) },
 	"slicefromleft": func(token string, n int) string {
@@ -353,7 +351,7 @@ func cutAt(token string, n int) string {
 	return token[:n] + "." + token[n:]
 }
 
-// sliced cuts a token into parts of n characters, behind a first one of another length.
+// sliced splits a token into parts of n characters, after an initial part of length first.
 func sliced(token string, n, first int) string {
 	if n <= 0 || n >= len(token) {
 		return token

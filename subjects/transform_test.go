@@ -42,7 +42,7 @@ func TestTransform(t *testing.T) {
 		}
 		got, ok := tr.Apply(tt.subject)
 		if got != tt.want || ok != (tt.want != "") {
-			t.Errorf("%s -> %s makes %q, %t of %q, want %q", tt.from, tt.to, got, ok, tt.subject, tt.want)
+			t.Errorf("%s -> %s returns %q, %t for %q, want %q", tt.from, tt.to, got, ok, tt.subject, tt.want)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func TestTransformReverse(t *testing.T) {
 			continue
 		}
 		if got, _ := back.Apply(tt.there); got != tt.back {
-			t.Errorf("%s -> %s makes %q back of %q, want %q", tt.from, tt.to, got, tt.there, tt.back)
+			t.Errorf("%s -> %s reversed returns %q for %q, want %q", tt.from, tt.to, got, tt.there, tt.back)
 		}
 	}
 }
@@ -146,7 +146,7 @@ func FuzzTransform(f *testing.F) {
 			return
 		}
 		if got, ok := tr.Apply(subject); ok && got == "" && tr.static != "" {
-			t.Errorf("%q -> %q makes nothing of %q", from, to, subject)
+			t.Errorf("%q -> %q returns an empty subject for %q", from, to, subject)
 		}
 		tr.Reverse()
 	})

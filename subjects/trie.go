@@ -5,18 +5,18 @@ import (
 	"sync/atomic"
 )
 
-// trie has the subscribers to subjects with wildcards.
+// trie holds the subscribers to subjects with wildcards.
 type trie[V comparable] struct {
-	mu   sync.Mutex // held to change what is below root, and not to read it
+	mu   sync.Mutex // serializes writes to all nodes; reads need no lock
 	root node[V]
 }
 
-// node stands for the first tokens of patterns. It is read without locks.
+// node represents a pattern prefix. It is read without locks.
 type node[V comparable] struct {
-	children table[node[V]]          // by the next token, if not a wildcard
-	star     atomic.Pointer[node[V]] // for a next token "*"
-	exact    atomic.Pointer[subs[V]] // of the pattern that ends here
-	tail     atomic.Pointer[subs[V]] // of the pattern that ends with a next token ">"
+	children table[node[V]]          // children by literal token
+	star     atomic.Pointer[node[V]] // child for the token "*"
+	exact    atomic.Pointer[subs[V]] // subscribers of the prefix itself
+	tail     atomic.Pointer[subs[V]] // subscribers of the prefix followed by ">"
 }
 
 func (t *trie[V]) empty() bool { return t.root.empty() }
@@ -91,7 +91,7 @@ func (n *node[V]) empty() bool {
 		n.exact.Load() == nil && n.tail.Load() == nil
 }
 
-// match looks for rest below n. Without more, rest is at its end.
+// match appends the subscribers below n that match rest. more is false if no token remains.
 func (n *node[V]) match(rest string, more bool, r *Result[V]) {
 	for more {
 		if s := n.tail.Load(); s != nil {
@@ -116,8 +116,7 @@ func (n *node[V]) match(rest string, more bool, r *Result[V]) {
 	}
 }
 
-// remove removes v under the pattern that rest is the end of, and the nodes
-// below n that are empty then. Without more, rest is at its end.
+// remove removes v from the pattern rest below n, and prunes empty nodes. more is false if no token remains.
 func (n *node[V]) remove(rest string, more bool, queue string, v V) bool {
 	if !more {
 		return remove(&n.exact, queue, v)
