@@ -6,24 +6,24 @@ import (
 	"sync"
 )
 
-// File is a log file that can be reopened, which is how log rotation works on Unix: somebody moves
-// the file away, and the service goes on with a new one of the old name.
+// File is a log file that can be reopened. This supports Unix log rotation, in which a tool renames the file
+// and the server then creates a new file under the old name.
 type File struct {
 	path string
 
 	mu       sync.Mutex // guards the fields below, and keeps lines whole
 	file     *os.File
-	torn     bool // the last write stopped in the middle of a line
-	size     int  // -1 for what is no regular file
+	partial  bool // the last write stopped in the middle of a line
+	size     int  // size in bytes; -1 if it is not a regular file
 	rotation Rotation
 
-	lost    int   // lines that could not be written, of which the file does not tell yet
-	allLost int   // and since it was opened
-	failure error // why they could not, nil if nothing is lost
-	removed bool  // somebody has removed the file, and no new one could be made yet
+	lost      int   // lost lines that are not yet reported in the file
+	totalLost int   // lost lines since OpenFile
+	err       error // the last write error; nil after recovery
+	removed   bool  // the file was deleted and is not yet recreated
 }
 
-// OpenFile opens the file at path for appending, and creates it if need be.
+// OpenFile opens the file at path for appending, and creates it if necessary.
 func OpenFile(path string) (*File, error) {
 	file, err := open(path)
 	if err != nil {
@@ -33,11 +33,11 @@ func OpenFile(path string) (*File, error) {
 }
 
 func open(path string) (*os.File, error) {
-	// A log may contain what clients send, so other users of the machine need not read it.
+	// The log can contain client data, so it is not world-readable.
 	return os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o640)
 }
 
-// sizeOf returns the size of a file, -1 for what is no regular file.
+// sizeOf returns the size of a file, or -1 if it is not a regular file.
 func sizeOf(file *os.File) int {
 	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
 		return int(info.Size())
@@ -56,7 +56,7 @@ func (f *File) Write(line []byte) (int, error) {
 	}
 	if err != nil {
 		lines := bytes.Count(line, []byte{'\n'})
-		f.lost, f.allLost, f.failure = f.lost+lines, f.allLost+lines, err
+		f.lost, f.totalLost, f.err = f.lost+lines, f.totalLost+lines, err
 	}
 	if f.rotation.Limit > 0 && f.size > f.rotation.Limit {
 		f.rotate()
@@ -64,24 +64,24 @@ func (f *File) Write(line []byte) (int, error) {
 	return n, err
 }
 
-// write does that for a caller who holds mu.
+// write appends line to the file. The caller holds mu.
 func (f *File) write(line []byte) (int, error) {
-	if f.torn {
-		// Half a line is in the file, say because the disk was full: end it before the next one.
+	if f.partial {
+		// End the partial line that a failed write left, for example on a full disk.
 		if _, err := f.file.Write([]byte{'\n'}); err != nil {
 			return 0, err
 		}
-		f.torn = false
+		f.partial = false
 	}
 	n, err := f.file.Write(line)
-	f.torn = n > 0 && n < len(line)
+	f.partial = n > 0 && n < len(line)
 	if f.size >= 0 {
 		f.size += n
 	}
 	return n, err
 }
 
-// Reopen opens the file of the same name anew. If that fails, the old one remains in use.
+// Reopen opens the path again. If that fails, the old file remains in use.
 func (f *File) Reopen() error {
 	file, err := open(f.path)
 	if err != nil {
@@ -89,7 +89,7 @@ func (f *File) Reopen() error {
 	}
 	f.mu.Lock()
 	old := f.file
-	f.file, f.torn, f.size, f.removed = file, false, sizeOf(file), false
+	f.file, f.partial, f.size, f.removed = file, false, sizeOf(file), false
 	f.mu.Unlock()
 	return old.Close()
 }

@@ -71,7 +71,7 @@ func TestFileKeepsOldOneWhenReopenFails(t *testing.T) {
 	}
 }
 
-func TestFileEndsTornLine(t *testing.T) {
+func TestFileEndsPartialLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	f, err := OpenFile(path)
 	if err != nil {
@@ -79,7 +79,7 @@ func TestFileEndsTornLine(t *testing.T) {
 	}
 	defer f.Close()
 	write(t, f, "half")
-	f.torn = true
+	f.partial = true
 	write(t, f, "whole\n")
 	if got, want := read(t, path), "half\nwhole\n"; got != want {
 		t.Errorf("the file has %q, want %q", got, want)

@@ -1,9 +1,3 @@
-// Package logtext writes log records as the lines that operators of NATS servers know:
-//
-//	[4711] 2026/11/24 01:56:40.009156 [INF] Server is ready
-//	[4711] 2026/11/24 01:56:41.731904 [DBG] 127.0.0.1:50312 - cid:7 - Client connection created
-//
-// A record stays on one line whatever its values contain, so that no client can forge a log line.
 package logtext
 
 import (
@@ -16,20 +10,20 @@ import (
 	"time"
 )
 
-// ConnKey is the attribute that names the connection which a record is about. Its value is a group
-// with "addr", the peer's address; "cid" or another kind of number; and, once they are known,
-// "client" and "account". The handler writes it in front of the message.
+// ConnKey is the key of the attribute that identifies a record's connection. Its value is a group with "addr"
+// (the peer's address), an ID such as "cid", and optionally "client" and "account". The handler writes it
+// before the message.
 const ConnKey = "conn"
 
-// Options choose what is written, and what a line begins with. Records from [slog.LevelInfo] upwards
-// are always written.
+// Options selects the log levels and the line prefix. Records at [slog.LevelInfo] and above are always
+// written.
 type Options struct {
 	// Debug adds the records of [slog.LevelDebug].
 	Debug bool
-	// Trace adds the records below debug: the lines of the protocol. It does not imply Debug, since
-	// who reads a protocol exchange seldom wants other lines between.
+	// Trace adds the protocol traces, whose level is below debug. It does not imply Debug, because debug
+	// lines would clutter a trace.
 	Trace bool
-	// PID is the process number in front of every line.
+	// PID is the process ID at the start of every line.
 	PID int
 	// NoTime leaves out date and time, for a log collector that adds its own.
 	NoTime bool
@@ -37,7 +31,7 @@ type Options struct {
 	UTC bool
 }
 
-func (o Options) zoned(t time.Time) time.Time {
+func (o Options) inZone(t time.Time) time.Time {
 	if o.UTC {
 		return t.UTC()
 	}
@@ -57,17 +51,17 @@ func (o Options) enabled(level slog.Level) bool {
 
 // Handler is a [slog.Handler] that writes one line for a record, with one Write.
 type Handler struct {
-	options Options
-	bare    bool // without process number, time and level, which others add
-	out     *output
-	conn    *slog.Value // the connection that WithAttrs fixed, nil without one
-	attrs   []byte      // the attributes that WithAttrs fixed, as text
-	group   string      // the prefix of keys that WithGroup fixed: "a.b."
+	options  Options
+	noPrefix bool // omit the process ID, time and level, which syslog adds
+	out      *output
+	conn     *slog.Value // the connection from WithAttrs, or nil
+	attrs    []byte      // the formatted attributes from WithAttrs
+	group    string      // the key prefix from WithGroup, such as "a.b."
 }
 
 // output is shared by a handler and those derived from it.
 type output struct {
-	mu    sync.Mutex // keeps the lines of concurrent records apart
+	mu    sync.Mutex // serializes calls to write
 	write func(level slog.Level, line []byte)
 }
 
@@ -81,8 +75,7 @@ func (h *Handler) Enabled(_ context.Context, level slog.Level) bool {
 	return h.options.enabled(level)
 }
 
-// Handle implements [slog.Handler]. It reports no error: a log that cannot be written must not
-// disturb whoever had something to say.
+// Handle implements [slog.Handler]. It always returns nil, because a failing log must not affect the caller.
 func (h *Handler) Handle(_ context.Context, r slog.Record) error {
 	buf := buffers.Get().(*[]byte)
 	defer func() {
@@ -91,8 +84,8 @@ func (h *Handler) Handle(_ context.Context, r slog.Record) error {
 		}
 	}()
 	line := (*buf)[:0]
-	if !h.bare {
-		line = h.appendHead(line, &r)
+	if !h.noPrefix {
+		line = h.appendPrefix(line, &r)
 	}
 	conn := h.conn
 	if h.group == "" {
@@ -106,7 +99,7 @@ func (h *Handler) Handle(_ context.Context, r slog.Record) error {
 	if conn != nil {
 		line = appendConn(line, *conn)
 	}
-	line = appendClean(line, r.Message)
+	line = appendEscaped(line, r.Message)
 	line = append(line, h.attrs...)
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key != ConnKey || h.group != "" {
@@ -123,13 +116,13 @@ func (h *Handler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// appendHead writes what a line begins with.
-func (h *Handler) appendHead(line []byte, r *slog.Record) []byte {
+// appendPrefix appends the process ID, time and level.
+func (h *Handler) appendPrefix(line []byte, r *slog.Record) []byte {
 	line = append(line, '[')
 	line = strconv.AppendInt(line, int64(h.options.PID), 10)
 	line = append(line, "] "...)
 	if !h.options.NoTime && !r.Time.IsZero() {
-		line = h.options.zoned(r.Time).AppendFormat(line, "2006/01/02 15:04:05.000000 ")
+		line = h.options.inZone(r.Time).AppendFormat(line, "2006/01/02 15:04:05.000000 ")
 	}
 	line = append(line, '[')
 	line = append(line, levelName(r.Level)...)
@@ -142,7 +135,7 @@ func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	derived.attrs = slices.Clip(h.attrs)
 	for _, a := range attrs {
 		if a.Key == ConnKey && h.group == "" {
-			// Left unresolved: a connection learns its client's name later on.
+			// Resolve the value for each record, because the client's name is known only later.
 			derived.conn = &a.Value
 			continue
 		}
@@ -161,7 +154,7 @@ func (h *Handler) WithGroup(name string) slog.Handler {
 	return &derived
 }
 
-// maxPooledBuffer keeps the memory of one long traced message from staying in the pool.
+// maxPooledBuffer limits the size of pooled buffers, so that one long trace does not pin its memory.
 const maxPooledBuffer = 16 << 10
 
 var buffers = sync.Pool{New: func() any {
@@ -169,8 +162,8 @@ var buffers = sync.Pool{New: func() any {
 	return &b
 }}
 
-// levelName returns the three letters of a level. Levels between the named ones count as the one
-// below them, levels below debug as trace, and those above error as fatal.
+// levelName returns the three-letter name of a level, rounding down. Levels below debug are trace, and levels
+// above error are fatal.
 func levelName(level slog.Level) string {
 	switch {
 	case level < slog.LevelDebug:
@@ -192,21 +185,21 @@ func levelName(level slog.Level) string {
 func appendConn(line []byte, v slog.Value) []byte {
 	v = v.Resolve()
 	if v.Kind() != slog.KindGroup {
-		line = appendClean(line, v.String())
+		line = appendEscaped(line, v.String())
 		return append(line, " - "...)
 	}
 	for _, a := range v.Group() {
 		text := a.Value.Resolve()
 		switch a.Key {
 		case "addr":
-			line = appendClean(line, text.String())
+			line = appendEscaped(line, text.String())
 		case "client", "account":
 			if text.String() == "" {
 				continue
 			}
 			line = strconv.AppendQuote(line, text.String())
 		default:
-			line = appendClean(line, a.Key)
+			line = appendEscaped(line, a.Key)
 			line = append(line, ':')
 			line = appendValue(line, text)
 		}

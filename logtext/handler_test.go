@@ -18,7 +18,7 @@ const (
 	levelFatal = slog.LevelError + 4
 )
 
-// conn is a connection as a node describes it, with a client name that comes later.
+// conn imitates the log value of a node's connection, whose client name is set later.
 type conn struct {
 	cid             uint64
 	client, account string
@@ -86,7 +86,7 @@ func TestHandlerText(t *testing.T) {
 		{"terminal escape", func(l *slog.Logger) { l.Info("\x1b[2J\x00\x7f\u202e\u2028") },
 			`[7] [INF] \x1b[2J\x00\x7f\u202e\u2028` + "\n"},
 		{"not UTF-8", func(l *slog.Logger) { l.Info("a\xffb") }, `[7] [INF] a\xffb` + "\n"},
-		{"letters of the world", func(l *slog.Logger) { l.Info("Grüße, 世界 \"q\"") }, `[7] [INF] Grüße, 世界 "q"` + "\n"},
+		{"non-ASCII letters", func(l *slog.Logger) { l.Info("Grüße, 世界 \"q\"") }, `[7] [INF] Grüße, 世界 "q"` + "\n"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -186,7 +186,7 @@ func TestHandlerSurvivesFailingWriter(t *testing.T) {
 	}
 }
 
-// lineWriter notes every write, to see that lines arrive whole.
+// lineWriter records each write, to check that lines arrive whole.
 type lineWriter struct {
 	mu    sync.Mutex
 	lines []string

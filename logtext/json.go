@@ -7,11 +7,11 @@ import (
 	"math"
 )
 
-// NewJSONHandler returns a handler that writes a record as one JSON object on a line, for machines.
-// It honours the same options, and names the levels that [slog] only numbers.
+// NewJSONHandler returns a handler that writes each record as one line of JSON. It adds the level names TRACE
+// and FATAL, which [slog] lacks.
 func NewJSONHandler(w io.Writer, options Options) slog.Handler {
 	handler := slog.NewJSONHandler(w, &slog.HandlerOptions{
-		Level: slog.Level(math.MinInt), // jsonHandler decides
+		Level: slog.Level(math.MinInt), // jsonHandler filters the levels
 		ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) > 0 {
 				return a
@@ -23,7 +23,7 @@ func NewJSONHandler(w io.Writer, options Options) slog.Handler {
 				case options.NoTime:
 					return slog.Attr{}
 				default:
-					return slog.Time(slog.TimeKey, options.zoned(a.Value.Time()))
+					return slog.Time(slog.TimeKey, options.inZone(a.Value.Time()))
 				}
 			case slog.LevelKey:
 				if level, ok := a.Value.Any().(slog.Level); ok {
@@ -36,8 +36,7 @@ func NewJSONHandler(w io.Writer, options Options) slog.Handler {
 	return jsonHandler{handler, options}.WithAttrs([]slog.Attr{slog.Int("pid", options.PID)})
 }
 
-// jsonHandler narrows the handler of the standard library to the levels of Options, which are not
-// one threshold.
+// jsonHandler filters records by the levels in Options, which a single threshold cannot express.
 type jsonHandler struct {
 	slog.Handler
 	options Options

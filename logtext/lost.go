@@ -6,20 +6,20 @@ import (
 	"syscall"
 )
 
-// Check looks whether the file can be written, and tells in it how many lines are missing as soon as it can be again. It returns
-// how many lines were lost since the file was opened, and why the last ones were; nil if all is well. A file that somebody has
-// removed is made anew. One that has been given another name stays in use until [File.Reopen].
+// Check tries to recover from write errors, and on success logs the number of missing lines. It returns the
+// number of lines lost since OpenFile, and the current error, if any. It recreates a deleted file. A renamed
+// file stays in use until [File.Reopen].
 func (f *File) Check() (lost int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.removed = f.removed || f.isRemoved()
 	if err := f.resume(); err != nil {
-		f.failure = err
+		f.err = err
 	}
-	return f.allLost, f.failure
+	return f.totalLost, f.err
 }
 
-// isRemoved reports whether the file has no name any more, so that nobody will ever read it.
+// isRemoved reports whether the open file has been deleted.
 func (f *File) isRemoved() bool {
 	info, err := f.file.Stat()
 	if err != nil {
@@ -29,7 +29,7 @@ func (f *File) isRemoved() bool {
 	return ok && s.Nlink == 0
 }
 
-// resume writes to the file again after lines were lost. The caller holds mu.
+// resume recreates a deleted file and logs the number of lost lines, if any. The caller holds mu.
 func (f *File) resume() error {
 	if f.removed {
 		file, err := open(f.path)
@@ -37,10 +37,10 @@ func (f *File) resume() error {
 			return err
 		}
 		f.file.Close()
-		f.file, f.torn, f.size, f.removed = file, false, sizeOf(file), false
+		f.file, f.partial, f.size, f.removed = file, false, sizeOf(file), false
 		if f.lost == 0 {
-			f.failure = nil
-			f.note(slog.LevelWarn, "Began a new log file, somebody has removed the old one")
+			f.err = nil
+			f.log(slog.LevelWarn, "Began a new log file, the old one was deleted")
 		}
 	}
 	if f.lost == 0 {
@@ -51,11 +51,11 @@ func (f *File) resume() error {
 		if f.lost == 1 {
 			lines = "line is"
 		}
-		text := fmt.Sprintf("%d %s missing here, because of: %v", f.lost, lines, f.failure)
+		text := fmt.Sprintf("%d %s missing here, because of: %v", f.lost, lines, f.err)
 		if _, err := f.write(f.rotation.Note(slog.LevelWarn, text)); err != nil {
 			return err
 		}
 	}
-	f.lost, f.failure = 0, nil
+	f.lost, f.err = 0, nil
 	return nil
 }

@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// note makes the lines that a file writes by itself.
+// note formats the File's own log messages.
 func note(_ slog.Level, text string) []byte { return []byte(text + "\n") }
 
-// TestFullDisk fills the disk of the file for a while.
+// TestFullDisk simulates a temporarily full disk.
 func TestFullDisk(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {
@@ -30,7 +30,7 @@ func TestFullDisk(t *testing.T) {
 	f.file = full
 	for range 3 {
 		if _, err := f.Write([]byte("lost\n")); err == nil {
-			t.Fatal("a full disk has taken a line")
+			t.Fatal("a write to a full disk succeeded")
 		}
 	}
 	if lost, err := f.Check(); lost != 3 || err == nil {
@@ -77,10 +77,10 @@ func TestRemovedFile(t *testing.T) {
 
 	remove(dir)
 	if _, err := f.Check(); err == nil {
-		t.Error("all is well without a directory")
+		t.Error("no error although the directory is missing")
 	}
 	if _, err := f.Write([]byte("lost\n")); err == nil {
-		t.Error("a line was written to nowhere")
+		t.Error("a write without a directory succeeded")
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func TestRemovedFile(t *testing.T) {
 		t.Errorf("the newest file has %q", got)
 	}
 
-	// Whoever moves the file away says when the new one is to begin.
+	// A renamed file stays in use until Reopen.
 	if err := os.Rename(path, path+".1"); err != nil {
 		t.Fatal(err)
 	}

@@ -5,9 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// appendClean writes text for people: as it is, except that what could break the line or deceive
-// the eye (control bytes, terminal escapes, invisible or reversing characters) is escaped.
-func appendClean(line []byte, text string) []byte {
+// appendEscaped appends text without quotes. It escapes characters that could break the line or mislead a
+// reader: control bytes, terminal escapes, and invisible or bidirectional characters.
+func appendEscaped(line []byte, text string) []byte {
 	if isPlain(text) {
 		return append(line, text...)
 	}
@@ -16,7 +16,7 @@ func appendClean(line []byte, text string) []byte {
 		if isSafe(r, size) {
 			line = append(line, text[:size]...)
 		} else {
-			// Quote writes the escape between two quotes that nobody wants here.
+			// Use Quote's escape sequence without the surrounding quotes.
 			quoted := strconv.Quote(text[:size])
 			line = append(line, quoted[1:len(quoted)-1]...)
 		}
@@ -25,7 +25,7 @@ func appendClean(line []byte, text string) []byte {
 	return line
 }
 
-// appendQuoted writes a key or a value, in quotes where it would be ambiguous without.
+// appendQuoted appends a key or a value, with quotes if it would otherwise be ambiguous.
 func appendQuoted(line []byte, text string) []byte {
 	if needsQuotes(text) {
 		return strconv.AppendQuote(line, text)

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// rotated opens a log file that is rotated.
-func rotated(t *testing.T, path string, limit, files int) *File {
+// openRotating opens a log file with rotation enabled.
+func openRotating(t *testing.T, path string, limit, files int) *File {
 	t.Helper()
 	f, err := OpenFile(path)
 	if err != nil {
@@ -50,7 +50,7 @@ func TestRotate(t *testing.T) {
 	if err := os.WriteFile(path, []byte("before\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f := rotated(t, path, 1000, 3)
+	f := openRotating(t, path, 1000, 3)
 	line := strings.Repeat("x", 493) + "\n"
 	write(t, f, line)
 	write(t, f, line[1:])
@@ -80,10 +80,10 @@ func TestRotate(t *testing.T) {
 		}
 	}
 	if len(names) != len(others)+3 {
-		t.Errorf("there are %v, want three with those that are moved away", names)
+		t.Errorf("there are %v, want three including backups", names)
 	}
 	if !strings.Contains(read(t, path), "INF Purged log file") {
-		t.Error("the log does not tell what was purged")
+		t.Error("the purge was not logged")
 	}
 
 	f.Rotate(Rotation{})
@@ -100,13 +100,13 @@ func TestRotate(t *testing.T) {
 	}
 }
 
-// A file that cannot be moved away remains in use.
+// A file that cannot be renamed remains in use.
 func TestRotateFails(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "logs")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	f := rotated(t, filepath.Join(dir, "log"), 100, 2)
+	f := openRotating(t, filepath.Join(dir, "log"), 100, 2)
 	if err := os.Rename(dir, dir+".moved"); err != nil {
 		t.Fatal(err)
 	}
@@ -130,25 +130,25 @@ func TestRotateFails(t *testing.T) {
 }
 
 func TestOnlyRegularFilesAreRotated(t *testing.T) {
-	f := rotated(t, os.DevNull, 1, 1)
+	f := openRotating(t, os.DevNull, 1, 1)
 	write(t, f, "something\n")
 	if _, err := os.Stat(os.DevNull); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestRotateWhatIsGone has somebody remove the file that is in use.
-func TestRotateWhatIsGone(t *testing.T) {
+// TestRotateDeletedFile deletes the current file before a rotation.
+func TestRotateDeletedFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "log")
-	f := rotated(t, path, 10, 0) // the first line is longer
+	f := openRotating(t, path, 10, 0) // the first line is longer
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	write(t, f, "the first line\n")
 	f.Rotate(Rotation{})
 	write(t, f, "2\n")
-	const want = "WRN Began a new log file, somebody has removed the old one or given it another name\n2\n"
+	const want = "WRN Began a new log file, the old one was deleted or renamed\n2\n"
 	if got := read(t, path); got != want {
 		t.Errorf("the new file has %q, want %q", got, want)
 	}

@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	// syslogBacklog is the number of lines that may wait for a collector that is slow or away.
+	// syslogBacklog is the number of lines that are queued for a slow or unreachable collector.
 	syslogBacklog = 4096
-	// syslogDialTime bounds how long the first connection to it may take.
-	syslogDialTime = 5 * time.Second
-	// syslogPatience is how long they are waited for at the end.
-	syslogPatience = time.Second
+	// syslogDialTimeout is the timeout for the first connection.
+	syslogDialTimeout = 5 * time.Second
+	// syslogCloseTimeout is how long Close waits for the queue to drain.
+	syslogCloseTimeout = time.Second
 )
 
-// Syslog sends lines to a collector. Nobody waits for it: lines that find no room are dropped, and their
-// number is told later.
+// Syslog sends lines to a collector without blocking. It drops lines when its queue is full, and logs their
+// number later.
 type Syslog struct {
 	writer *syslog.Writer
 	lines  chan syslogLine
 	done   chan struct{}
 
-	mu     sync.Mutex // guards the rest, and sending to lines
+	mu     sync.Mutex // guards closed, lost and sends on lines
 	closed bool
 	lost   int
 }
@@ -40,23 +40,23 @@ type syslogLine struct {
 	text  string
 }
 
-// OpenSyslog connects to the collector at address, udp://host:port, tcp://host:port or unix:///path, or to
-// that of this machine if it is empty.
+// OpenSyslog connects to the collector at address, which is udp://host:port, tcp://host:port or unix:///path.
+// An empty address selects the local syslog.
 func OpenSyslog(address string) (*Syslog, error) {
-	var network, where string
+	var network, addr string
 	if address != "" {
 		var err error
-		if network, where, err = ParseSyslog(address); err != nil {
+		if network, addr, err = ParseSyslog(address); err != nil {
 			return nil, err
 		}
-		// The writer would wait for as long as the system does, which is minutes.
-		probe, err := net.DialTimeout(network, where, syslogDialTime)
+		// Probe first, because syslog.Dial has no timeout and can block for minutes.
+		probe, err := net.DialTimeout(network, addr, syslogDialTimeout)
 		if err != nil {
 			return nil, err
 		}
 		probe.Close()
 	}
-	writer, err := syslog.Dial(network, where, syslog.LOG_DAEMON|syslog.LOG_NOTICE, filepath.Base(os.Args[0]))
+	writer, err := syslog.Dial(network, addr, syslog.LOG_DAEMON|syslog.LOG_NOTICE, filepath.Base(os.Args[0]))
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func OpenSyslog(address string) (*Syslog, error) {
 }
 
 // ParseSyslog returns the network and the address in the URL of a collector.
-func ParseSyslog(address string) (network, where string, err error) {
+func ParseSyslog(address string) (network, addr string, err error) {
 	u, err := url.Parse(address)
 	switch {
 	case err != nil || u.User != nil:
@@ -78,13 +78,13 @@ func ParseSyslog(address string) (network, where string, err error) {
 	return "", "", errors.New("is not the address of a syslog, write it like udp://127.0.0.1:514, tcp://host:514 or unixgram:///dev/log")
 }
 
-// NewSyslogHandler returns a handler that sends lines to s, which adds time and process number.
+// NewSyslogHandler returns a handler that sends lines to s, which adds the time and the process ID.
 func NewSyslogHandler(s *Syslog, options Options) *Handler {
-	return &Handler{options: options, bare: true, out: &output{write: s.offer}}
+	return &Handler{options: options, noPrefix: true, out: &output{write: s.enqueue}}
 }
 
-// offer queues a line.
-func (s *Syslog) offer(level slog.Level, line []byte) {
+// enqueue queues a line, or drops it if the queue is full.
+func (s *Syslog) enqueue(level slog.Level, line []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -97,31 +97,31 @@ func (s *Syslog) offer(level slog.Level, line []byte) {
 	}
 }
 
-// run sends lines until there are no more.
+// run sends lines until the queue is closed and empty.
 func (s *Syslog) run() {
 	defer close(s.done)
 	for l := range s.lines {
 		if s.send(l) != nil {
-			s.lose(1)
+			s.addLost(1)
 			continue
 		}
-		lost := s.lose(0)
-		if lost > 0 && s.send(syslogLine{slog.LevelWarn, fmt.Sprintf("%d lines are missing here, the syslog was away or too slow", lost)}) == nil {
-			s.lose(-lost)
+		lost := s.addLost(0)
+		if lost > 0 && s.send(syslogLine{slog.LevelWarn, fmt.Sprintf("%d lines are missing here, syslog was unreachable or too slow", lost)}) == nil {
+			s.addLost(-lost)
 		}
 	}
 	s.writer.Close()
 }
 
-// lose adds to the number of lines that are lost, and returns it.
-func (s *Syslog) lose(n int) int {
+// addLost adds n to the counter of lost lines and returns the new value.
+func (s *Syslog) addLost(n int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lost += n
 	return s.lost
 }
 
-// send waits for the collector. Whom it cannot reach it tries to reach again by itself the next time.
+// send writes one line and may block. After a failure, the writer reconnects on the next call.
 func (s *Syslog) send(l syslogLine) error {
 	to := s.writer.Notice
 	switch levelName(l.level) {
@@ -137,7 +137,7 @@ func (s *Syslog) send(l syslogLine) error {
 	return to(l.text)
 }
 
-// Close sends what waits, unless the collector takes too long, and disconnects.
+// Close sends the queued lines and disconnects. It waits at most one second.
 func (s *Syslog) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -145,6 +145,6 @@ func (s *Syslog) Close() {
 	s.mu.Unlock()
 	select {
 	case <-s.done:
-	case <-time.After(syslogPatience):
+	case <-time.After(syslogCloseTimeout):
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// patience is how long a test waits for what normally takes microseconds.
-const patience = 30 * time.Second
+// testTimeout limits the wait for events that normally take microseconds.
+const testTimeout = 30 * time.Second
 
 func TestSyslog(t *testing.T) {
 	for _, network := range []string{"udp", "unixgram"} {
@@ -39,9 +39,9 @@ func TestSyslog(t *testing.T) {
 			s.Close()
 			log.Info("too late")
 			buf := make([]byte, 1000)
-			// The facility is that of daemons, 3, and the severity what nats-server has for such lines.
+			// The facility is daemon (3), and the severities match nats-server's.
 			for _, severity := range []int{7, 5, 4, 3, 2} {
-				collector.SetReadDeadline(time.Now().Add(patience))
+				collector.SetReadDeadline(time.Now().Add(testTimeout))
 				n, _, err := collector.ReadFrom(buf)
 				if err != nil {
 					t.Fatal(err)
@@ -55,7 +55,7 @@ func TestSyslog(t *testing.T) {
 	}
 }
 
-// Nobody waits for a collector that does not read.
+// Logging must not block on a collector that does not read.
 func TestSyslogIsTooSlow(t *testing.T) {
 	collector, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -80,14 +80,14 @@ func TestSyslogIsTooSlow(t *testing.T) {
 	for lost() == 0 {
 		log.Info(line)
 	}
-	nc.Close() // has the one that waits go on
+	nc.Close() // unblocks the sending goroutine
 	collector.Close()
 	s.Close()
 	<-s.done
 }
 
-// TestSyslogComesBack checks that it is told how many lines are missing while the collector was away.
-func TestSyslogComesBack(t *testing.T) {
+// TestSyslogRecovers checks that the number of lost lines is logged when the collector returns.
+func TestSyslogRecovers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	listen := func() *net.UnixConn {
 		collector, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -95,7 +95,7 @@ func TestSyslogComesBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { collector.Close() })
-		collector.SetReadDeadline(time.Now().Add(patience))
+		collector.SetReadDeadline(time.Now().Add(testTimeout))
 		return collector
 	}
 	away := listen()
@@ -111,15 +111,15 @@ func TestSyslogComesBack(t *testing.T) {
 	log := slog.New(NewSyslogHandler(s, Options{}))
 	log.Info("one")
 	log.Info("two")
-	for end := time.Now().Add(patience); s.lose(0) < 2; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); s.addLost(0) < 2; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d lines are lost", s.lose(0))
+			t.Fatalf("%d lines are lost", s.addLost(0))
 		}
 	}
 	collector := listen()
 	log.Info("three")
 	buf := make([]byte, 1000)
-	for _, want := range []string{"three", "2 lines are missing here, the syslog was away or too slow"} {
+	for _, want := range []string{"three", "2 lines are missing here, syslog was unreachable or too slow"} {
 		n, err := collector.Read(buf)
 		if err != nil || !strings.HasSuffix(string(buf[:n]), want+"\n") {
 			t.Errorf("got %q, %v; want %q", buf[:n], err, want)
@@ -127,10 +127,10 @@ func TestSyslogComesBack(t *testing.T) {
 	}
 }
 
-// TestSyslogDoesNotAnswer connects to a collector that takes no connection.
-func TestSyslogDoesNotAnswer(t *testing.T) {
+// TestSyslogDialTimeout connects to a collector that accepts no connections.
+func TestSyslogDialTimeout(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes as long as the first connection may")
+		t.Skip("waits for the dial timeout")
 	}
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -151,7 +151,7 @@ func TestSyslogDoesNotAnswer(t *testing.T) {
 	for {
 		nc, err := net.DialTimeout("tcp", address, 100*time.Millisecond)
 		if err != nil {
-			break // no more may wait to be accepted
+			break // the accept queue is full
 		}
 		defer nc.Close()
 	}
@@ -159,7 +159,7 @@ func TestSyslogDoesNotAnswer(t *testing.T) {
 	if _, err := OpenSyslog("tcp://" + address); err == nil {
 		t.Error("it is connected")
 	}
-	if took := time.Since(began); took > 10*syslogDialTime {
+	if took := time.Since(began); took > 10*syslogDialTimeout {
 		t.Errorf("it takes %v", took)
 	}
 }
