@@ -16,24 +16,24 @@ import (
 	"shoal/wire"
 )
 
-// readBuffer is what a reader asks for at once.
-const readBuffer = 64 << 10
+// readBufferSize is the initial size of a connection's read buffer.
+const readBufferSize = 64 << 10
 
 // conn is one client of the server.
 type conn struct {
-	name   string // for people, such as "subscriber 3"
+	name   string // used in errors, such as "subscriber 3"
 	url    string
 	stream net.Conn
-	meter  *metered // stream, or what TLS runs over
+	meter  *meteredConn // the TCP connection: stream itself, or the layer below TLS
 	clock  clock
 	pongs  chan struct{}
 
-	writing sync.Mutex // orders the writers; a reader answers PING while a publisher publishes
+	writeMu sync.Mutex // serializes the publisher's writes and the reader's PONGs
 
-	// The rest belongs to the reader.
+	// Only the reading goroutine uses the fields below.
 	parser     wire.Parser
 	buf        []byte
-	start, end int // what of buf has been read and not parsed
+	start, end int // buf[start:end] is unparsed input
 }
 
 // dial connects and logs in.
@@ -41,11 +41,11 @@ func dial(ctx context.Context, target Target, name string, timeout time.Duration
 	dialer := net.Dialer{Timeout: timeout}
 	stream, err := dialer.DialContext(ctx, "tcp", target.Address)
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot connect to %s: %w", name, target.URL, reason(err))
+		return nil, fmt.Errorf("%s cannot connect to %s: %w", name, target.URL, shortError(err))
 	}
 	cn := &conn{name: name, url: target.URL, stream: stream, clock: c, pongs: make(chan struct{}, 1),
-		buf: make([]byte, readBuffer), parser: wire.Parser{Role: wire.FromServer}}
-	// An end of ctx ends the login as well, as closing the connection does.
+		buf: make([]byte, readBufferSize), parser: wire.Parser{Role: wire.FromServer}}
+	// Canceling ctx aborts the login by closing the connection.
 	stop := context.AfterFunc(ctx, func() { stream.Close() })
 	defer stop()
 	if err := cn.login(target, timeout); err != nil {
@@ -60,16 +60,16 @@ func (c *conn) login(target Target, timeout time.Duration) error {
 	if !ok {
 		return errors.New("it is not a TCP connection")
 	}
-	meter, err := newMetered(tcp, c.clock)
+	meter, err := newMeteredConn(tcp, c.clock)
 	if err != nil {
-		return reason(err)
+		return shortError(err)
 	}
 	c.meter, c.stream = meter, meter
 	if err := c.stream.SetDeadline(time.Now().Add(timeout)); err != nil {
-		return reason(err)
+		return shortError(err)
 	}
 	if target.TLS != nil && target.TLSFirst {
-		if err := c.secure(target.TLS); err != nil {
+		if err := c.startTLS(target.TLS); err != nil {
 			return err
 		}
 	}
@@ -77,7 +77,7 @@ func (c *conn) login(target Target, timeout time.Duration) error {
 		return err
 	}
 	if target.TLS != nil && !target.TLSFirst {
-		if err := c.secure(target.TLS); err != nil {
+		if err := c.startTLS(target.TLS); err != nil {
 			return err
 		}
 	}
@@ -92,17 +92,17 @@ func (c *conn) login(target Target, timeout time.Duration) error {
 	return nil
 }
 
-// secure encrypts the connection.
-func (c *conn) secure(config *tls.Config) error {
+// startTLS runs the TLS handshake.
+func (c *conn) startTLS(config *tls.Config) error {
 	secure := tls.Client(c.meter, config)
 	if err := secure.Handshake(); err != nil {
-		return reason(err)
+		return shortError(err)
 	}
 	c.stream = secure
 	return nil
 }
 
-// subscribe subscribes and waits until the server has taken it. It is for the time before serve.
+// subscribe subscribes and waits for the server's confirmation. It must be called before serve.
 func (c *conn) subscribe(group string, timeout time.Duration, subjects ...string) error {
 	var b []byte
 	for i, subject := range subjects {
@@ -120,12 +120,12 @@ func (c *conn) subscribe(group string, timeout time.Duration, subjects ...string
 		err = c.stream.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		return fmt.Errorf("%s cannot subscribe: %w", c.name, reason(err))
+		return fmt.Errorf("%s cannot subscribe: %w", c.name, shortError(err))
 	}
 	return nil
 }
 
-// await reads until an operation of one kind has come.
+// await reads until an operation with the given verb arrives.
 func (c *conn) await(verb wire.Verb) error {
 	for {
 		op, err := c.next()
@@ -134,44 +134,44 @@ func (c *conn) await(verb wire.Verb) error {
 			return err
 		case op == nil:
 			if err := c.fill(); err != nil {
-				return reason(err)
+				return shortError(err)
 			}
 		case op.Verb == verb:
 			return nil
 		case op.Verb == wire.Err:
-			return fmt.Errorf("the server says %s", complaint(op))
+			return fmt.Errorf("the server says %s", errText(op))
 		}
 	}
 }
 
-// handler takes what a reader reads, in batches that arrived together.
+// handler processes incoming messages, in one batch per read.
 type handler interface {
 	begin(now int64)
 	message(op *wire.Op)
 	end() error
 }
 
-// nobody is the handler of a client that only publishes.
-type nobody struct{}
+// nopHandler is the handler of a client that only publishes.
+type nopHandler struct{}
 
-func (nobody) begin(int64)      {}
-func (nobody) message(*wire.Op) {}
-func (nobody) end() error       { return nil }
+func (nopHandler) begin(int64)      {}
+func (nopHandler) message(*wire.Op) {}
+func (nopHandler) end() error       { return nil }
 
-// serve reads until the connection ends, and returns why it did.
+// serve reads until the connection ends, and returns the cause.
 func (c *conn) serve(h handler) error {
 	for {
-		if err := c.batch(h); err != nil {
+		if err := c.handleBatch(h); err != nil {
 			return err
 		}
 		if err := c.fill(); err != nil {
-			return c.lost(err)
+			return c.lostError(err)
 		}
 	}
 }
 
-// batch handles the operations that have arrived.
-func (c *conn) batch(h handler) error {
+// handleBatch handles all complete operations in the buffer.
+func (c *conn) handleBatch(h handler) error {
 	h.begin(c.clock.now())
 	for {
 		op, err := c.next()
@@ -186,7 +186,7 @@ func (c *conn) batch(h handler) error {
 			h.message(op)
 		case wire.Ping:
 			if err := c.write([]byte(wire.PongLine)); err != nil {
-				return c.lost(err)
+				return c.lostError(err)
 			}
 		case wire.Pong:
 			select {
@@ -194,7 +194,7 @@ func (c *conn) batch(h handler) error {
 			default:
 			}
 		case wire.Err:
-			return fmt.Errorf("%s says to %s: %s", c.url, c.name, complaint(op))
+			return fmt.Errorf("%s says to %s: %s", c.url, c.name, errText(op))
 		}
 	}
 }
@@ -209,7 +209,7 @@ func (c *conn) next() (*wire.Op, error) {
 	return &c.parser.Op, nil
 }
 
-// fill reads more.
+// fill reads more input, and grows the buffer if necessary.
 func (c *conn) fill() error {
 	if c.start > 0 {
 		c.end = copy(c.buf, c.buf[c.start:c.end])
@@ -225,22 +225,22 @@ func (c *conn) fill() error {
 
 // write sends b.
 func (c *conn) write(b []byte) error {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	_, err := c.stream.Write(b)
 	return err
 }
 
-// lost explains the end of a connection.
-func (c *conn) lost(err error) error {
+// lostError describes err as the loss of this connection.
+func (c *conn) lostError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		return fmt.Errorf("%s closed the connection of %s", c.url, c.name)
 	}
-	return fmt.Errorf("%s lost its connection to %s: %w", c.name, c.url, reason(err))
+	return fmt.Errorf("%s lost its connection to %s: %w", c.name, c.url, shortError(err))
 }
 
-// reason drops from an error of the network what the reader of the message knows.
-func reason(err error) error {
+// shortError reduces a network error to its cause. The caller adds the context.
+func shortError(err error) error {
 	var errno syscall.Errno
 	switch {
 	case errors.Is(err, io.EOF):
@@ -253,5 +253,5 @@ func reason(err error) error {
 	return err
 }
 
-// complaint returns the text of an -ERR.
-func complaint(op *wire.Op) []byte { return bytes.Trim(op.Arg, "'") }
+// errText returns the text of an -ERR.
+func errText(op *wire.Op) []byte { return bytes.Trim(op.Arg, "'") }

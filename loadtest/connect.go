@@ -10,11 +10,10 @@ import (
 	"shoal/wire"
 )
 
-// atOnce is how many clients connect at the same time: enough for a server that is far away, and
-// few enough for its queue of new connections.
-const atOnce = 16
+// maxConcurrentDials is high enough for a distant server and low enough for its accept queue.
+const maxConcurrentDials = 16
 
-// connect makes all clients. When it returns, subscribers are subscribed.
+// connect connects all clients and waits until their subscriptions are confirmed.
 func (r *run) connect(ctx context.Context) error {
 	cfg := &r.config
 	names := make([]string, 0, cfg.Pubs+cfg.Subs)
@@ -28,7 +27,7 @@ func (r *run) connect(ctx context.Context) error {
 	for i := range cfg.Subs {
 		names = append(names, fmt.Sprintf("%s %d", subscriber, i+1))
 	}
-	// Inboxes are unique to a run: an answer of an earlier one is not taken for one of this.
+	// Inboxes are unique to a run, so that replies from an earlier run are not counted.
 	inboxes := make([]string, cfg.Pubs)
 	if cfg.Mode == Request {
 		var id [8]byte
@@ -50,7 +49,7 @@ func (r *run) connect(ctx context.Context) error {
 		case cfg.Mode == Request:
 			return c.subscribe("", cfg.Timeout, inboxes[i]+"*")
 		}
-		return c.subscribe("", cfg.Timeout) // nothing, but that clears the deadline
+		return c.subscribe("", cfg.Timeout) // no subjects; only clears the deadline
 	})
 	if err != nil {
 		return err
@@ -58,17 +57,17 @@ func (r *run) connect(ctx context.Context) error {
 	for i := range cfg.Pubs {
 		r.pubs = append(r.pubs, r.newPublisher(i, inboxes[i]))
 	}
-	r.assign()
+	r.assignRoles()
 	return nil
 }
 
-// dialAll makes a client for each name, and has each prepared. The first failure ends it.
+// dialAll connects one client per name and calls prepare for each. It stops at the first error.
 func (r *run) dialAll(ctx context.Context, names []string, prepare func(int, *conn) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	conns := make([]*conn, len(names))
 	var dialling sync.WaitGroup
-	slots := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, maxConcurrentDials)
 	for i, name := range names {
 		slots <- struct{}{}
 		if ctx.Err() != nil {
@@ -114,7 +113,7 @@ func (r *run) newPublisher(i int, inbox string) *publisher {
 		late:   r.lateness.recorder(i),
 	}
 	for _, subject := range r.subjects() {
-		p.forms = append(p.forms, newForm(subject, inbox, cfg.Size))
+		p.templates = append(p.templates, newTemplate(subject, inbox, cfg.Size))
 	}
 	if cfg.Msgs > 0 {
 		p.quota = uint64(cfg.Msgs / cfg.Pubs)
@@ -125,22 +124,23 @@ func (r *run) newPublisher(i int, inbox string) *publisher {
 	return p
 }
 
-// assign gives the clients their parts, and the publishers the ledgers of who gets their messages.
-func (r *run) assign() {
+// assignRoles creates the receivers and responders, and links each publisher to the trackers of its
+// receivers.
+func (r *run) assignRoles() {
 	cfg := &r.config
 	wake := func(publisher int) { r.pubs[publisher].credit.wake() }
-	receive := func(c *conn, l *ledger, read func(*wire.Op, uint16) (stamp, bool)) {
-		r.receivers = append(r.receivers, newReceiver(r, len(r.receivers), l, read))
+	receive := func(c *conn, tr *tracker, read func(*wire.Op, uint16) (stamp, bool)) {
+		r.receivers = append(r.receivers, newReceiver(r, len(r.receivers), tr, read))
 		r.readers = append(r.readers, c)
 	}
 	subs := r.conns[cfg.Pubs:]
 	if cfg.Mode == Queue {
-		r.ledgers = append(r.ledgers, newLedger(0, cfg.Pubs, wake))
+		r.trackers = append(r.trackers, newTracker(0, cfg.Pubs, wake))
 	}
 	for i, p := range r.pubs {
 		if cfg.Mode == Request {
-			r.ledgers = append(r.ledgers, newLedger(i, 1, wake))
-			receive(p.conn, r.ledgers[i], subjectStamp)
+			r.trackers = append(r.trackers, newTracker(i, 1, wake))
+			receive(p.conn, r.trackers[i], subjectStamp)
 		}
 	}
 	for _, c := range subs {
@@ -149,16 +149,16 @@ func (r *run) assign() {
 			r.responders = append(r.responders, &responder{conn: c, from: &r.from})
 			r.readers = append(r.readers, c)
 		case Queue:
-			receive(c, r.ledgers[0], payloadStamp)
+			receive(c, r.trackers[0], payloadStamp)
 		case PubSub:
-			r.ledgers = append(r.ledgers, newLedger(0, cfg.Pubs, wake))
-			receive(c, r.ledgers[len(r.ledgers)-1], payloadStamp)
+			r.trackers = append(r.trackers, newTracker(0, cfg.Pubs, wake))
+			receive(c, r.trackers[len(r.trackers)-1], payloadStamp)
 		}
 	}
 	for _, p := range r.pubs {
-		for _, l := range r.ledgers {
-			if l.covers(p.index) {
-				p.credit.ledgers = append(p.credit.ledgers, l)
+		for _, tr := range r.trackers {
+			if tr.covers(p.index) {
+				p.credit.trackers = append(p.credit.trackers, tr)
 			}
 		}
 	}

@@ -5,41 +5,40 @@ import (
 	"sync/atomic"
 )
 
-// credit keeps a publisher from sending faster than the slowest receiver receives: it may be only
-// so many messages ahead. Without it a benchmark at full speed would measure how soon a server
-// gives up on slow consumers.
+// credit is a publisher's flow control: the publisher may be at most window messages ahead of its slowest
+// receiver. Without it, a run at full speed would measure only how soon the server drops slow consumers.
 type credit struct {
-	window  uint64
-	ledgers []*ledger // of all who get its messages
-	index   int       // of the publisher
-	ready   chan struct{}
-	blocked atomic.Bool
-	waits   waiting
-	clock   clock
+	window   uint64
+	trackers []*tracker // the trackers of the publisher's receivers
+	index    int        // the publisher's index
+	ready    chan struct{}
+	blocked  atomic.Bool
+	waits    waitTimer
+	clock    clock
 }
 
 func newCredit(index, window int, c clock) *credit {
 	return &credit{window: uint64(window), index: index, ready: make(chan struct{}, 1), clock: c}
 }
 
-// left returns how many messages may be sent when sent ones already were.
-func (c *credit) left(sent uint64) uint64 {
+// available returns the number of messages that may be sent now, given the number already sent.
+func (c *credit) available(sent uint64) uint64 {
 	left := c.window
-	for _, l := range c.ledgers {
-		arrived := l.arrived[c.index-l.first].Load()
+	for _, tr := range c.trackers {
+		arrived := tr.arrived[c.index-tr.first].Load()
 		left = min(left, arrived+c.window-min(sent, arrived+c.window))
 	}
 	return left
 }
 
-// take waits until at least messages may be sent, and returns how many may. It returns 0 if ctx
-// ends before.
-func (c *credit) take(ctx context.Context, sent, least uint64) uint64 {
+// take waits until at least need messages may be sent, and returns the available number. It returns 0 if ctx
+// ends first.
+func (c *credit) take(ctx context.Context, sent, need uint64) uint64 {
 	if ctx.Err() != nil {
 		return 0
 	}
-	left := c.left(sent)
-	if left >= least {
+	left := c.available(sent)
+	if left >= need {
 		return left
 	}
 	c.waits.begin(c.clock.now())
@@ -47,8 +46,8 @@ func (c *credit) take(ctx context.Context, sent, least uint64) uint64 {
 	c.blocked.Store(true)
 	defer c.blocked.Store(false)
 	for {
-		// Only now: more may have arrived before others could know that somebody waits.
-		if left = c.left(sent); left >= least {
+		// Check again: messages may have arrived before blocked was set.
+		if left = c.available(sent); left >= need {
 			return left
 		}
 		select {
@@ -59,7 +58,7 @@ func (c *credit) take(ctx context.Context, sent, least uint64) uint64 {
 	}
 }
 
-// wake is called when more has arrived.
+// wake wakes a blocked take after messages have arrived.
 func (c *credit) wake() {
 	if !c.blocked.Load() {
 		return

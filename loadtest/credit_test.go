@@ -9,20 +9,20 @@ import (
 func TestCreditFollowsTheSlowest(t *testing.T) {
 	c := newCredit(1, 10, clock{time.Now()})
 	wake := func(int) { c.wake() }
-	a, b := newLedger(0, 2, wake), newLedger(1, 1, wake)
-	c.ledgers = []*ledger{a, b}
+	a, b := newTracker(0, 2, wake), newTracker(1, 1, wake)
+	c.trackers = []*tracker{a, b}
 	key := func(seq uint64) []uint64 { return []uint64{stamp{publisher: 1, seq: seq}.key()} }
 
 	a.add(key(0), nil)
 	a.add(key(1), nil)
 	b.add(key(0), nil)
 	for _, tt := range []struct{ sent, left uint64 }{{1, 10}, {2, 9}, {11, 0}, {12, 0}, {100, 0}} {
-		if got := c.left(tt.sent); got != tt.left {
+		if got := c.available(tt.sent); got != tt.left {
 			t.Errorf("%d sent: %d left, want %d", tt.sent, got, tt.left)
 		}
 	}
 
-	// Who waits goes on when the slowest has received, and not before.
+	// take returns only after the slowest receiver has made progress.
 	got := make(chan uint64)
 	go func() { got <- c.take(t.Context(), 11, 1) }()
 	a.add(key(2), nil)
@@ -30,7 +30,7 @@ func TestCreditFollowsTheSlowest(t *testing.T) {
 	if n := <-got; n != 1 {
 		t.Errorf("may send %d", n)
 	}
-	// The end of the run ends the wait.
+	// Canceling the context ends the wait.
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { got <- c.take(ctx, 12, 1) }()
 	cancel()

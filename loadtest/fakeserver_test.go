@@ -9,21 +9,21 @@ import (
 	"shoal/wire"
 )
 
-// fakeServer is a server that makes mistakes. It knows no wildcards but in inboxes, and writes
-// every message at once.
+// fakeServer is a server that injects delivery faults. It supports wildcards only in inboxes, and writes
+// every message immediately.
 type fakeServer struct {
 	listener net.Listener
 	serving  sync.WaitGroup
-	// deliver is asked for every message; it returns how often to deliver it, and whether to do so
-	// only after the next one.
+	// deliver is called for every message. It returns the number of copies to deliver, and whether to delay
+	// the message until after the next one.
 	deliver func(s *fakeServer, n int) (times int, later bool)
 
-	mu    sync.Mutex // guards what follows
-	conns []net.Conn
-	subs  []fakeSub
-	n     int    // messages that were published, greetings left out
-	held  []byte // what is delivered after the next message
-	deaf  bool   // whether it reads without doing anything
+	mu      sync.Mutex // guards the fields below
+	conns   []net.Conn
+	subs    []fakeSub
+	n       int    // number of published messages, excluding probes
+	held    []byte // a delayed message
+	stalled bool   // ignore all input
 }
 
 type fakeSub struct {
@@ -39,7 +39,7 @@ func startFakeServer(t *testing.T, deliver func(s *fakeServer, n int) (int, bool
 	}
 	s := &fakeServer{listener: listener, deliver: deliver}
 	s.serving.Go(s.accept)
-	t.Cleanup(func() { s.hangUp(); s.serving.Wait() })
+	t.Cleanup(func() { s.stop(); s.serving.Wait() })
 	return s
 }
 
@@ -47,8 +47,8 @@ func (s *fakeServer) target() Target {
 	return Target{URL: "nats://fake", Address: s.listener.Addr().String()}
 }
 
-// hangUp closes everything.
-func (s *fakeServer) hangUp() {
+// stop closes the listener and all connections.
+func (s *fakeServer) stop() {
 	s.listener.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +104,7 @@ func (s *fakeServer) handle(c net.Conn, op *wire.Op) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.deaf:
+	case s.stalled:
 	case op.Verb == wire.Ping:
 		_, _ = c.Write([]byte(wire.PongLine))
 	case op.Verb == wire.Sub:
@@ -116,7 +116,7 @@ func (s *fakeServer) handle(c net.Conn, op *wire.Op) {
 
 func (s *fakeServer) publish(op *wire.Op) {
 	times, later := 1, false
-	if !isGreeting(op) {
+	if !isProbe(op) {
 		times, later = s.deliver(s, s.n)
 		s.n++
 	}
@@ -140,9 +140,8 @@ func (s *fakeServer) publish(op *wire.Op) {
 	}
 }
 
-// isGreeting reports whether a message only finds out who can be reached. The mark of the run does
-// not matter.
-func isGreeting(op *wire.Op) bool {
+// isProbe reports whether a message is a reachability probe from any run.
+func isProbe(op *wire.Op) bool {
 	s, _ := readStamp(op.Payload, 0)
-	return s.seq == greeting
+	return s.seq == probeSeq
 }

@@ -23,7 +23,7 @@ func summary(h *hdrhistogram.Histogram) (Latency, []Bar) {
 	}, rows(bars)
 }
 
-// steps are ways to divide a decade. The finest that gives at most maxRows rows is taken.
+// steps lists subdivisions of a power of ten. The finest one that gives at most maxRows rows is used.
 var steps = [][]float64{
 	{1, 1.1, 1.2, 1.3, 1.4, 1.5, 1.7, 2, 2.2, 2.5, 2.7, 3, 3.5, 4, 4.5, 5, 6, 7, 8, 9},
 	{1, 1.2, 1.5, 2, 2.5, 3, 4, 5, 6, 8},
@@ -32,17 +32,16 @@ var steps = [][]float64{
 	{1},
 }
 
-// maxRows is how many rows the bulk of the latencies may take.
+// maxRows limits the rows for the central 99% of the latencies.
 const maxRows = 12
 
-// rows gathers the fine bars of a histogram into as many rows as a person likes to see. Nearly all
-// latencies are close together, and a few are far away: the former get fine rows, those below are
-// put into the first of them, and those above get a row for each decade.
+// rows merges the fine bars of a histogram into a few rows for display. The central range gets narrow rows.
+// Lower outliers go into the first row, and higher outliers get one row per power of ten.
 func rows(bars []Bar) []Bar {
 	if len(bars) == 0 {
 		return nil
 	}
-	low, high := bulk(bars)
+	low, high := centralRange(bars)
 	var list []Bar
 	for _, step := range steps {
 		list = divide(step, low, high)
@@ -68,8 +67,8 @@ func rows(bars []Bar) []Bar {
 	return list
 }
 
-// bulk returns the latencies between which all but half a percent at each end are.
-func bulk(bars []Bar) (low, high int64) {
+// centralRange returns the latencies at the 0.5th and the 99.5th percentile.
+func centralRange(bars []Bar) (low, high int64) {
 	total, below := int64(0), int64(0)
 	for _, b := range bars {
 		total += b.Count
@@ -88,7 +87,7 @@ func bulk(bars []Bar) (low, high int64) {
 	return low, high
 }
 
-// divide returns the rows that have the latencies from low to high.
+// divide returns empty rows that cover the latencies from low to high.
 func divide(step []float64, low, high int64) []Bar {
 	var list []Bar
 	decade := math.Pow(10, math.Floor(math.Log10(float64(max(low, 1)))))
@@ -99,7 +98,7 @@ func divide(step []float64, low, high int64) []Bar {
 				upper = step[i+1] * decade
 			}
 			r := Bar{From: int64(math.Round(s * decade)), To: int64(math.Round(upper))}
-			if r.To <= low || r.To <= r.From { // nanoseconds have no tenths
+			if r.To <= low || r.To <= r.From { // rounding to nanoseconds can make a row empty
 				continue
 			}
 			if list = append(list, r); r.To > high {

@@ -16,7 +16,7 @@ func TestPercentiles(t *testing.T) {
 			r.add((v + 1) * 1000) // 1 µs to 1 ms
 		}
 		r.flush()
-		r.flush() // has nothing to do
+		r.flush() // a second flush adds nothing
 	}
 	got, bars := summary(l.merged())
 	near := func(name string, got, want int64) {
@@ -41,7 +41,7 @@ func TestPercentiles(t *testing.T) {
 	}
 }
 
-func TestRecorderTakesEverything(t *testing.T) {
+func TestRecorderClampsValues(t *testing.T) {
 	l := newLatencies()
 	r := l.recorder(0)
 	for _, v := range []int64{-5, 0, maxLatency, maxLatency * 2} {
@@ -60,7 +60,7 @@ func TestNothingRecorded(t *testing.T) {
 	}
 }
 
-// Rows follow each other without a gap, have everything, and are few.
+// The rows are few, contiguous, and include every value.
 func TestRows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := hdrhistogram.New(1, maxLatency, digits)

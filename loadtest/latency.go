@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	maxLatency = int64(3600e9) // an hour; who waits longer is counted with that
+	maxLatency = int64(3600e9) // one hour; longer latencies are clamped to it
 	digits     = 3             // significant digits of every latency
 )
 
-// latencies collects them from many goroutines. Each writes to one of a few shards, so that
-// thousands of subscribers neither share a lock nor need a histogram each.
+// latencies is a sharded latency histogram. With a few shards, thousands of subscribers need neither one
+// shared lock nor a histogram each.
 type latencies struct{ shards []latencyShard }
 
 type latencyShard struct {
@@ -32,7 +32,7 @@ func newLatencies() *latencies {
 // recorder returns a recorder for goroutine number i.
 func (l *latencies) recorder(i int) *recorder { return &recorder{shard: &l.shards[i%len(l.shards)]} }
 
-// merged returns all that was recorded.
+// merged returns the sum of all shards.
 func (l *latencies) merged() *hdrhistogram.Histogram {
 	all := hdrhistogram.New(1, maxLatency, digits)
 	for i := range l.shards {
@@ -44,8 +44,8 @@ func (l *latencies) merged() *hdrhistogram.Histogram {
 	return all
 }
 
-// recorder collects the latencies of one goroutine until flush. Messages that travelled together
-// have the same one, so it keeps runs of equal values.
+// recorder buffers the latencies of one goroutine until flush. It uses run-length encoding, because the
+// messages of a batch have the same latency.
 type recorder struct {
 	shard *latencyShard
 	runs  []latencyRun
@@ -69,7 +69,7 @@ func (r *recorder) flush() {
 	r.shard.mu.Lock()
 	defer r.shard.mu.Unlock()
 	for _, run := range r.runs {
-		// It fails for values out of range only, and add has seen to that.
+		// Only values out of range fail, and add clamps them.
 		_ = r.shard.histogram.RecordValues(run.value, run.n)
 	}
 	r.runs = r.runs[:0]

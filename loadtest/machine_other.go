@@ -2,5 +2,5 @@
 
 package loadtest
 
-// readMachineTime knows nothing: most systems do not tell without C.
+// readMachineTime returns zero, because most other systems need cgo for these statistics.
 func readMachineTime() machineTime { return machineTime{} }

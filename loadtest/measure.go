@@ -7,44 +7,44 @@ import (
 	"time"
 )
 
-// Progress is how far a run is.
+// Progress describes the state of a run.
 type Progress struct {
-	// Phase is what goes on, for people.
+	// Phase is the display name of the current phase.
 	Phase string
-	// Done is how much of the phase is over, from 0 to 1.
+	// Done is the completed fraction of the phase, from 0 to 1.
 	Done float64
-	// PerSecond is how many messages arrive in a second now, or are published if nobody receives.
+	// PerSecond is the current delivery rate, or the publish rate if there are no receivers.
 	PerSecond float64
 }
 
-// tick is how often a run is looked at.
+// tick is the interval between progress checks.
 const tick = 50 * time.Millisecond
 
-// StalledError says that nothing arrives any more although something should.
+// StalledError reports that expected messages have stopped arriving.
 type StalledError struct {
-	For           time.Duration
-	Missing, Of   uint64
-	nobodyReceive bool
+	Timeout           time.Duration
+	Missing, Expected uint64
+	noReceivers       bool
 }
 
 func (e *StalledError) Error() string {
-	if e.nobodyReceive {
-		return fmt.Sprintf("the server has taken no message for %s", e.For)
+	if e.noReceivers {
+		return fmt.Sprintf("the server has accepted no message for %s", e.Timeout)
 	}
-	return fmt.Sprintf("no message arrived for %s: %d of %d missing", e.For, e.Missing, e.Of)
+	return fmt.Sprintf("no message arrived for %s: %d of %d missing", e.Timeout, e.Missing, e.Expected)
 }
 
-// measure lets the publishers publish, and returns what came of it.
+// measure runs the publishers and returns the result.
 func (r *run) measure(ctx context.Context) (*Result, error) {
-	// Publishers have a context of their own: they end when they are interrupted and when the run
-	// fails, and then the messages under way still arrive.
+	// The publishers have a separate context. It stops them after an interrupt or a failure, while messages
+	// in flight can still arrive.
 	publishing, stop := context.WithCancel(context.Background())
 	defer stop()
 	r.start = r.clock.now()
 	from := r.start + int64(r.config.Warmup)
 	r.until = from + int64(r.config.Duration)
 	r.from.Store(from)
-	begin := r.observe()
+	begin := r.sample()
 
 	var publishers sync.WaitGroup
 	for _, p := range r.pubs {
@@ -56,7 +56,7 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 	}
 	published := make(chan struct{})
 	go func() { publishers.Wait(); close(published) }()
-	// Whatever happens, nobody is left behind: a publisher that is stuck needs its connection closed.
+	// Always wait for the publishers. Closing the connections unblocks any that are stuck.
 	defer func() { stop(); r.close(); <-published }()
 
 	warm := time.NewTimer(time.Duration(from - r.clock.now()))
@@ -65,12 +65,12 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 	defer ticker.Stop()
 	watch := supervisor{run: r}
 	interrupted := ctx.Done()
-	var end observation
+	var end sample
 	var err error
 	for done := published; ; {
 		select {
 		case <-warm.C:
-			begin = r.observe()
+			begin = r.sample()
 			watch.warmed = r.expected()
 			continue
 		case err := <-r.failed:
@@ -79,10 +79,10 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 			stop()
 			interrupted = nil
 		case <-done:
-			end = r.observe()
+			end = r.sample()
 			done = nil
 		case <-ticker.C:
-			err = watch.look(done == nil)
+			err = watch.check(done == nil)
 		}
 		if err != nil || done == nil && r.outstanding() == 0 {
 			break
@@ -91,13 +91,13 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 	stop()
 	stuck := end.at == 0
 	if stuck {
-		end = r.observe()
+		end = r.sample()
 	}
 	r.close()
 	<-published
 	result := r.result(begin, end, ctx.Err() != nil)
 	if stuck {
-		result.Limit = Limit{LimitUnknown, false, "What the limit was cannot be told, since the run got stuck."}
+		result.Limit = Limit{LimitUnknown, false, "The limit is unknown, because the run stalled."}
 	}
 	switch nothing := result.Published.Messages == 0; {
 	case nothing && err != nil:
@@ -112,22 +112,22 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 	return result, err
 }
 
-// expected returns how many messages are to arrive for what was published, at all receivers.
+// expected returns the total number of deliveries that the published messages should cause.
 func (r *run) expected() uint64 {
 	sum := uint64(0)
 	for _, p := range r.pubs {
-		sum += p.attempted.Load() * uint64(max(len(p.credit.ledgers), 1))
+		sum += p.attempted.Load() * uint64(max(len(p.credit.trackers), 1))
 	}
 	return sum
 }
 
-// arrived returns how many of them have, or if nobody receives how many the server has taken.
+// arrived returns the number of deliveries, or the number of written messages if there are no receivers.
 func (r *run) arrived() uint64 {
 	sum := uint64(0)
-	for _, l := range r.ledgers {
-		sum += l.total()
+	for _, tr := range r.trackers {
+		sum += tr.total()
 	}
-	if len(r.ledgers) == 0 {
+	if len(r.trackers) == 0 {
 		for _, p := range r.pubs {
 			sum += p.written.Load()
 		}
@@ -136,24 +136,24 @@ func (r *run) arrived() uint64 {
 }
 
 func (r *run) outstanding() uint64 {
-	arrived := r.arrived() // first, so that it is never more than expected
+	arrived := r.arrived() // read first, so that it never exceeds expected
 	return r.expected() - arrived
 }
 
-// supervisor looks at a run from time to time.
+// supervisor reports the progress of a run and detects stalls.
 type supervisor struct {
 	run     *run
 	warmed  uint64 // how many messages were expected when the warm-up ended
 	arrived uint64
-	still   time.Duration // for how long nothing has arrived
-	// What the shown rate is made from: an average over about a second.
+	stalled time.Duration // time since the last delivery
+	// The moving average of the rate over about a second, and the time of its last update.
 	rate float64
 	at   int64
 }
 
-// look reports progress, and fails when there has been none for too long. It counts how often it
-// was called and not the time, since a run that was suspended did not miss anything.
-func (s *supervisor) look(draining bool) error {
+// check reports progress, and returns an error if there has been none for the timeout. It counts ticks
+// instead of elapsed time, so that a suspended process does not report a stall.
+func (s *supervisor) check(draining bool) error {
 	r := s.run
 	now, arrived := r.clock.now(), r.arrived()
 	rate := float64(arrived-s.arrived) / (float64(now-s.at) / 1e9)
@@ -163,10 +163,10 @@ func (s *supervisor) look(draining bool) error {
 		s.rate += (rate - s.rate) * 0.1
 	}
 	if arrived != s.arrived || r.expected() == arrived {
-		s.still = 0
-	} else if s.still += tick; s.still >= r.config.Timeout {
+		s.stalled = 0
+	} else if s.stalled += tick; s.stalled >= r.config.Timeout {
 		expected := r.expected()
-		return &StalledError{r.config.Timeout, expected - r.arrived(), expected, len(r.ledgers) == 0}
+		return &StalledError{r.config.Timeout, expected - r.arrived(), expected, len(r.trackers) == 0}
 	}
 	s.arrived, s.at = arrived, now
 	r.watch(s.progress(now, draining))
@@ -185,7 +185,7 @@ func (s *supervisor) progress(now int64, draining bool) Progress {
 	case r.config.Msgs == 0:
 		p.Done = float64(now-from) / float64(r.until-from)
 	default:
-		perMessage := max(len(r.pubs[0].credit.ledgers), 1)
+		perMessage := max(len(r.pubs[0].credit.trackers), 1)
 		p.Done = float64(r.expected()-s.warmed) / float64(perMessage) / float64(r.config.Msgs)
 	}
 	p.Done = min(max(p.Done, 0), 1)

@@ -8,44 +8,43 @@ import (
 	"syscall"
 )
 
-// metered is a TCP connection that knows how long its user waited for it. That tells who is slow: a
-// reader that never waits for data does not keep up with its server, and a writer that waits for
-// room has a server that does not keep up with it.
+// meteredConn is a TCP connection that measures how long reads and writes block. This shows which side is
+// slower: a reader that never blocks is slower than the server, and a writer that blocks is faster.
 //
-// Reads come from one goroutine at a time, and so do writes.
-type metered struct {
+// It supports one reading and one writing goroutine at a time.
+type meteredConn struct {
 	*net.TCPConn
 	raw    syscall.RawConn
 	clock  clock
-	reads  waiting
-	writes waiting
+	reads  waitTimer
+	writes waitTimer
 
-	// What the callbacks work on. They are made once, since each would be an allocation.
+	// The callbacks for raw, with their arguments and results. They are created once to avoid allocations.
 	readFD, writeFD   func(fd uintptr) bool
 	readBuf, writeBuf []byte
 	readN, writeN     int
 	readErr, writeErr error
 }
 
-func newMetered(conn *net.TCPConn, c clock) (*metered, error) {
+func newMeteredConn(conn *net.TCPConn, c clock) (*meteredConn, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return nil, err
 	}
-	m := &metered{TCPConn: conn, raw: raw, clock: c}
+	m := &meteredConn{TCPConn: conn, raw: raw, clock: c}
 	m.readFD = func(fd uintptr) bool {
-		m.readN, m.readErr = retried(syscall.Read, int(fd), m.readBuf)
+		m.readN, m.readErr = ignoringEINTR(syscall.Read, int(fd), m.readBuf)
 		return m.ready(m.readErr, &m.reads)
 	}
 	m.writeFD = func(fd uintptr) bool {
-		m.writeN, m.writeErr = retried(syscall.Write, int(fd), m.writeBuf)
+		m.writeN, m.writeErr = ignoringEINTR(syscall.Write, int(fd), m.writeBuf)
 		return m.ready(m.writeErr, &m.writes)
 	}
 	return m, nil
 }
 
-// retried makes a system call again if a signal came between.
-func retried(call func(int, []byte) (int, error), fd int, b []byte) (int, error) {
+// ignoringEINTR retries a system call that a signal has interrupted.
+func ignoringEINTR(call func(int, []byte) (int, error), fd int, b []byte) (int, error) {
 	for {
 		if n, err := call(fd, b); !errors.Is(err, syscall.EINTR) {
 			return n, err
@@ -54,7 +53,7 @@ func retried(call func(int, []byte) (int, error), fd int, b []byte) (int, error)
 }
 
 // ready reports whether a system call is done. If not, the caller waits until the socket is ready.
-func (m *metered) ready(err error, w *waiting) bool {
+func (m *meteredConn) ready(err error, w *waitTimer) bool {
 	if errors.Is(err, syscall.EAGAIN) {
 		w.begin(m.clock.now())
 		return false
@@ -66,7 +65,7 @@ func (m *metered) ready(err error, w *waiting) bool {
 }
 
 // Read implements [net.Conn].
-func (m *metered) Read(b []byte) (int, error) {
+func (m *meteredConn) Read(b []byte) (int, error) {
 	m.readBuf = b
 	err := m.raw.Read(m.readFD)
 	m.readBuf = nil
@@ -82,7 +81,7 @@ func (m *metered) Read(b []byte) (int, error) {
 }
 
 // Write implements [net.Conn].
-func (m *metered) Write(b []byte) (int, error) {
+func (m *meteredConn) Write(b []byte) (int, error) {
 	written := 0
 	for written < len(b) {
 		m.writeBuf = b[written:]

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// due returns when message n of a publisher is to be sent, which all publishers take turns in.
+// due returns the scheduled time of a publisher's message n. The publishers take turns.
 func (r *run) due(n, publisher int) int64 {
 	turn := float64(n)*float64(r.config.Pubs) + float64(publisher)
 	return r.start + int64(turn*(1e9/float64(r.config.Rate)))
 }
 
-// longestNap bounds how long an interrupted publisher goes on sleeping.
-const longestNap = 20 * time.Millisecond
+// maxSleep limits a single sleep, so that a publisher notices an interrupt quickly.
+const maxSleep = 20 * time.Millisecond
 
-// sleep waits until a time. It reports false if ctx ended before.
+// sleep waits until the given time. It returns false if ctx ends first.
 func (p *publisher) sleep(ctx context.Context, until int64) bool {
 	now := p.run.clock.now()
 	if now >= until {
@@ -26,7 +26,7 @@ func (p *publisher) sleep(ctx context.Context, until int64) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		nap(min(time.Duration(until-now), longestNap))
+		preciseSleep(min(time.Duration(until-now), maxSleep))
 		now = p.run.clock.now()
 	}
 	return true

@@ -8,55 +8,55 @@ import (
 	"shoal/wire"
 )
 
-// batchBytes is when a publisher stops adding to a batch and writes it.
+// batchBytes is the size at which a publisher writes its batch.
 const batchBytes = 32 << 10
 
 // publisher sends messages, or requests.
 type publisher struct {
-	index  int
-	run    *run
-	conn   *conn
-	credit *credit
-	forms  []form // one for each subject
-	quota  uint64 // how many messages to send after the warm-up; 0 for as many as there is time for
+	index     int
+	run       *run
+	conn      *conn
+	credit    *credit
+	templates []template // one for each subject
+	quota     uint64     // number of messages to send after the warm-up; 0 in a timed run
 
 	seq       uint64        // number of the next message
 	attempted atomic.Uint64 // messages that were or are being written
 	written   atomic.Uint64
-	slept     waiting
+	slept     waitTimer
 	late      *recorder
 	buf       []byte
 
-	// Results, to be read when the publisher has ended.
+	// The results, valid after the publisher has returned.
 	warm  bool   // whether the warm-up is over
-	first uint64 // number of the first message that counts
+	first uint64 // sequence number of the first measured message
 	ended int64  // when the last message was sent
 }
 
-// form is a message without its stamps.
-type form struct {
+// template is an encoded message with placeholders for its stamps.
+type template struct {
 	text []byte
-	// Where the stamps go; below 0 if there is none.
+	// The offsets of the stamps in text; negative if absent.
 	payload, token int
 }
 
-// newForm renders a message to subject with size bytes of payload. With an inbox it asks for a
-// reply there.
-func newForm(subject, inbox string, size int) form {
+// newTemplate encodes a message to subject with size bytes of payload. A non-empty inbox is the prefix of the
+// reply subject.
+func newTemplate(subject, inbox string, size int) template {
 	op := wire.Op{Verb: wire.Pub, Subject: []byte(subject), Payload: filler(size)}
-	f := form{payload: -1, token: -1}
+	tmpl := template{payload: -1, token: -1}
 	if inbox != "" {
 		op.Reply = []byte(inbox + strings.Repeat("0", tokenSize))
-		f.token = len(wire.Pub.String()+" "+subject+" ") + len(inbox)
+		tmpl.token = len(wire.Pub.String()+" "+subject+" ") + len(inbox)
 	}
-	f.text = op.Append(nil)
+	tmpl.text = op.Append(nil)
 	if size >= stampSize {
-		f.payload = len(f.text) - len(wire.CRLF) - size
+		tmpl.payload = len(tmpl.text) - len(wire.CRLF) - size
 	}
-	return f
+	return tmpl
 }
 
-// filler returns text that neither is empty nor compresses to nothing.
+// filler returns pseudo-random letters, which compress poorly.
 func filler(size int) []byte {
 	b := make([]byte, size)
 	state := uint32(1)
@@ -67,34 +67,34 @@ func filler(size int) []byte {
 	return b
 }
 
-// append renders a message with a stamp.
-func (f *form) append(b []byte, s stamp, mark uint16) []byte {
+// append appends the message to b and fills in its stamps.
+func (tmpl *template) append(b []byte, s stamp, runID uint16) []byte {
 	at := len(b)
-	b = append(b, f.text...)
-	if f.payload >= 0 {
-		s.put(b[at+f.payload:], mark)
+	b = append(b, tmpl.text...)
+	if tmpl.payload >= 0 {
+		s.put(b[at+tmpl.payload:], runID)
 	}
-	if f.token >= 0 {
-		s.putToken(b[at+f.token:], mark)
+	if tmpl.token >= 0 {
+		s.putToken(b[at+tmpl.token:], runID)
 	}
 	return b
 }
 
-// add renders the next message.
+// add appends the next message to the batch.
 func (p *publisher) add(at int64) {
-	f := &p.forms[0]
-	if len(p.forms) > 1 {
-		f = &p.forms[p.seq%uint64(len(p.forms))]
+	tmpl := &p.templates[0]
+	if len(p.templates) > 1 {
+		tmpl = &p.templates[p.seq%uint64(len(p.templates))]
 	}
-	p.buf = f.append(p.buf, stamp{p.index, p.seq, at}, p.run.mark)
+	p.buf = tmpl.append(p.buf, stamp{p.index, p.seq, at}, p.run.id)
 	p.seq++
 }
 
-// greet sends a greeting to the last subject, which the receivers subscribed to last.
-func (p *publisher) greet() error {
-	b := p.forms[len(p.forms)-1].append(nil, stamp{p.index, greeting, p.run.clock.now()}, p.run.mark)
+// probe sends a probe to the last subject, which the receivers subscribed to last.
+func (p *publisher) probe() error {
+	b := p.templates[len(p.templates)-1].append(nil, stamp{p.index, probeSeq, p.run.clock.now()}, p.run.id)
 	if err := p.conn.write(b); err != nil {
-		return p.conn.lost(err)
+		return p.conn.lostError(err)
 	}
 	return nil
 }
@@ -108,8 +108,8 @@ func (p *publisher) publish(ctx context.Context) error {
 	if err := send(ctx); err != nil {
 		return err
 	}
-	if len(p.credit.ledgers) == 0 {
-		// Nobody else would tell when the server has taken everything.
+	if len(p.credit.trackers) == 0 {
+		// Without receivers, only a PONG shows that the server has processed all messages.
 		if err := p.confirm(); err != nil {
 			return err
 		}
@@ -120,16 +120,16 @@ func (p *publisher) publish(ctx context.Context) error {
 
 // flood sends as fast as the receivers receive.
 func (p *publisher) flood(ctx context.Context) error {
-	// A publisher that goes on for every single message that has arrived would write single
-	// messages. Requests are to be so many at any time, however.
-	least := uint64(1)
+	// Wait for a quarter of the window, to avoid writing single messages. Requests are exempt, because their
+	// number in flight should stay constant.
+	need := uint64(1)
 	if p.run.config.Mode != Request {
-		least = max(1, p.credit.window/4)
+		need = max(1, p.credit.window/4)
 	}
 	for {
-		allowed := p.credit.take(ctx, p.seq, least)
+		allowed := p.credit.take(ctx, p.seq, need)
 		now := p.run.clock.now()
-		allowed = min(allowed, p.left(now))
+		allowed = min(allowed, p.remaining(now))
 		if allowed == 0 {
 			return nil
 		}
@@ -142,16 +142,16 @@ func (p *publisher) flood(ctx context.Context) error {
 	}
 }
 
-// pace sends each message at its time, or as soon after it as possible. A message that is late
-// carries the time when it was due: whoever waits for it does not care why it is late.
+// pace sends each message at its scheduled time, or as soon as possible after it. The stamp always holds the
+// scheduled time, so the latency includes any send delay.
 func (p *publisher) pace(ctx context.Context) error {
 	for n := 0; ; {
 		due := p.run.due(n, p.index)
-		if p.left(due) == 0 || !p.sleep(ctx, due) {
+		if p.remaining(due) == 0 || !p.sleep(ctx, due) {
 			return nil
 		}
 		now := p.run.clock.now()
-		for due <= now && len(p.buf) < batchBytes && p.left(due) > 0 {
+		for due <= now && len(p.buf) < batchBytes && p.remaining(due) > 0 {
 			p.add(due)
 			if p.warm {
 				p.late.add(now - due)
@@ -166,8 +166,9 @@ func (p *publisher) pace(ctx context.Context) error {
 	}
 }
 
-// left returns how many messages are still to be sent at a time.
-func (p *publisher) left(at int64) uint64 {
+// remaining returns the number of messages left to send at the given time. It also records the end of the
+// warm-up.
+func (p *publisher) remaining(at int64) uint64 {
 	if at < p.run.from.Load() {
 		return maxAhead
 	}
@@ -187,7 +188,7 @@ func (p *publisher) left(at int64) uint64 {
 func (p *publisher) flush() error {
 	p.attempted.Store(p.seq)
 	if err := p.conn.write(p.buf); err != nil {
-		return p.conn.lost(err)
+		return p.conn.lostError(err)
 	}
 	p.buf = p.buf[:0]
 	p.written.Store(p.seq)
@@ -195,21 +196,21 @@ func (p *publisher) flush() error {
 	return nil
 }
 
-// confirm waits until the server has handled everything. The end of the connection ends it, too.
+// confirm waits until the server has processed all messages or the run ends.
 func (p *publisher) confirm() error {
-	p.attempted.Store(p.seq + 1) // what is under way is not only in the hands of the system
+	p.attempted.Store(p.seq + 1) // count the PING as outstanding, so that a stall is detected
 	defer func() { p.attempted.Store(p.seq) }()
 	if err := p.conn.write([]byte(wire.PingLine)); err != nil {
-		return p.conn.lost(err)
+		return p.conn.lostError(err)
 	}
 	select {
 	case <-p.conn.pongs:
-	case <-p.run.over:
+	case <-p.run.done:
 	}
 	return nil
 }
 
-// measured returns how many messages count.
+// measured returns the number of messages sent after the warm-up.
 func (p *publisher) measured() uint64 {
 	if !p.warm {
 		return 0

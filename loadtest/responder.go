@@ -6,15 +6,15 @@ import (
 	"shoal/wire"
 )
 
-// responder is the handler of who answers requests, with what they say.
+// responder is a handler that replies to each request with the request's payload.
 type responder struct {
 	conn *conn
 	from *atomic.Int64
 	out  []byte
-	n    uint64 // requests in the batch at hand
+	n    uint64 // number of requests in the current batch
 	now  int64
 
-	// Results, to be read when the reader has ended.
+	// The results, valid after the reader has returned.
 	answered uint64
 	last     int64
 }
@@ -41,7 +41,7 @@ func (r *responder) end() error {
 	err := r.conn.write(r.out)
 	r.out, r.n = r.out[:0], 0
 	if err != nil {
-		return r.conn.lost(err)
+		return r.conn.lostError(err)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Result is what a run measured. Its JSON is meant for programs: names and units stay.
+// Result holds the measurements of a run. Its JSON names and units are stable.
 type Result struct {
 	Mode        Mode     `json:"mode"`
 	Servers     []string `json:"servers"`
@@ -14,49 +14,48 @@ type Result struct {
 	Subscribers int      `json:"subscribers"`
 	Size        int      `json:"size"`
 	Subjects    int      `json:"subjects"`
-	// Rate is what was asked for in messages per second, 0 for full speed.
+	// Rate is the configured rate in messages per second, or 0 for full speed.
 	Rate int `json:"rate"`
-	// InFlight is how many messages each publisher had under way at most, 0 if it was paced.
+	// InFlight is the limit of outstanding messages per publisher, or 0 in a paced run.
 	InFlight int `json:"in_flight"`
 	// Seconds is how long the measurement took, without the warm-up.
 	Seconds float64 `json:"seconds"`
-	// Interrupted says that it ended before its time.
+	// Interrupted means that the run was stopped early.
 	Interrupted bool `json:"interrupted"`
 
-	// Published are the messages, or requests, that were sent; Delivered are those that arrived at
-	// subscribers, or the replies. A message that goes to three subscribers is delivered three
-	// times.
+	// Published counts the sent messages or requests. Delivered counts the received messages or replies. A
+	// message to three subscribers counts as three deliveries.
 	Published Throughput `json:"published"`
 	Delivered Throughput `json:"delivered"`
 	Latency   Latency    `json:"latency_ns"`
-	// Histogram is the distribution behind Latency, as coarse as it is shown to people.
+	// Histogram is the latency distribution at display resolution.
 	Histogram []Bar  `json:"histogram"`
 	Checks    Checks `json:"checks"`
 	Load      Load   `json:"load"`
 	Limit     Limit  `json:"limit"`
-	// Error is what went wrong, if anything did. Who writes the result fills it in.
+	// Error is the error of the run, if any. The caller of Run fills it in.
 	Error string `json:"error,omitempty"`
 }
 
-// Throughput is how much went through.
+// Throughput holds a message count and its rates.
 type Throughput struct {
 	Messages  uint64  `json:"messages"`
 	PerSecond float64 `json:"per_second"`
 	// MBPerSecond counts payloads only, in units of 1000000 bytes.
 	MBPerSecond float64 `json:"mb_per_second"`
-	// PerClient is about the messages per second of single clients.
+	// PerClient summarizes the messages per second of the individual clients.
 	PerClient Spread `json:"per_client"`
 }
 
-// Spread sums up the figures of several clients.
+// Spread summarizes a value across clients.
 type Spread struct {
 	Min float64 `json:"min"`
 	Avg float64 `json:"avg"`
 	Max float64 `json:"max"`
 }
 
-// Latency is the time in nanoseconds from when a message was sent, or was due in a paced run,
-// until it had arrived. For requests it is that of the reply.
+// Latency summarizes the time, in nanoseconds, from sending a message to receiving it or its reply. A paced
+// run measures from the scheduled send time.
 type Latency struct {
 	Count int64   `json:"count"`
 	Min   int64   `json:"min"`
@@ -68,25 +67,25 @@ type Latency struct {
 	Max   int64   `json:"max"`
 }
 
-// Bar is how many messages took at least From and less than To, in nanoseconds.
+// Bar counts the messages with a latency of at least From and less than To, in nanoseconds.
 type Bar struct {
 	From  int64 `json:"from"`
 	To    int64 `json:"to"`
 	Count int64 `json:"count"`
 }
 
-// Checks counts what should not happen, the warm-up included.
+// Checks counts delivery faults, including those during the warm-up.
 type Checks struct {
 	Lost       uint64 `json:"lost"`
 	Duplicated uint64 `json:"duplicated"`
-	// Reordered counts messages that came behind later ones of the same publisher. It is always 0
-	// for replies, which have no order.
+	// Reordered counts messages that arrived after a later message from the same publisher. It is always 0
+	// for replies, which are unordered.
 	Reordered uint64 `json:"reordered"`
-	// Foreign counts messages of somebody else on the same subjects. They do no harm.
+	// Foreign counts messages from other programs on the same subjects. They are not faults.
 	Foreign uint64 `json:"foreign"`
 }
 
-// err returns an error if something did happen.
+// err returns an error if messages were lost, duplicated or reordered.
 func (c Checks) err() error {
 	var parts []string
 	for _, p := range []struct {
@@ -103,8 +102,8 @@ func (c Checks) err() error {
 	return fmt.Errorf("the server does not deliver reliably: %s", strings.Join(parts, ", "))
 }
 
-// result sums up. All goroutines have ended.
-func (r *run) result(begin, end observation, interrupted bool) *Result {
+// result computes the result. All goroutines must have returned.
+func (r *run) result(begin, end sample, interrupted bool) *Result {
 	cfg := &r.config
 	res := &Result{
 		Mode: cfg.Mode, Publishers: cfg.Pubs, Subscribers: cfg.Subs, Size: cfg.Size, Subjects: max(cfg.Subjects, 1),
@@ -132,28 +131,28 @@ func (r *run) result(begin, end observation, interrupted bool) *Result {
 	res.Published = sent.throughput(cfg.Size)
 	res.Delivered = got.throughput(cfg.Size)
 	if cfg.Mode == Request && cfg.Subs > 0 {
-		// Requesters are in the line above already; of interest is how the work was shared.
+		// Published already covers the requesters, so show how the responders shared the load.
 		res.Delivered.PerClient = answered.spread()
 	}
 	res.Seconds = time.Duration(max(sent.longest, got.longest)).Seconds()
 
-	for _, l := range r.ledgers {
-		duplicated, reordered := l.disorder()
+	for _, tr := range r.trackers {
+		duplicated, reordered := tr.faults()
 		res.Checks.Duplicated += duplicated
 		if cfg.Mode != Request {
 			res.Checks.Reordered += reordered
 		}
 	}
-	if len(r.ledgers) > 0 {
+	if len(r.trackers) > 0 {
 		res.Checks.Lost = r.outstanding()
 	}
 	res.Latency, res.Histogram = summary(r.latencies.merged())
 	res.Load = r.load(begin, end)
-	res.Limit = res.judge()
+	res.Limit = res.findLimit()
 	return res
 }
 
-// tally adds up the figures of clients that did the same.
+// tally accumulates the statistics of clients with the same role.
 type tally struct {
 	messages uint64
 	longest  int64

@@ -15,33 +15,32 @@ import (
 type run struct {
 	config    Config
 	clock     clock
-	mark      uint16 // tells our messages from those of others
+	id        uint16 // identifies the messages of this run
 	watch     func(Progress)
 	latencies *latencies
-	lateness  *latencies // of paced publishers
+	lateness  *latencies // send delays of paced publishers
 
 	pubs       []*publisher
 	receivers  []*receiver
 	responders []*responder
-	readers    []*conn // of those whose reading is measured: receivers and responders
+	readers    []*conn // the connections of the receivers, then of the responders
 	conns      []*conn
-	ledgers    []*ledger
+	trackers   []*tracker
 
 	start int64        // when the publishers start
-	from  atomic.Int64 // when the warm-up ends; far away as long as that is not known
-	until int64        // when the publishers stop, if that is a matter of time
+	from  atomic.Int64 // when the warm-up ends; MaxInt64 until that is known
+	until int64        // when the publishers stop in a timed run
 
 	failed  chan error    // the first failure
-	over    chan struct{} // closed when the run ends
+	done    chan struct{} // closed when the run ends
 	reading sync.WaitGroup
 }
 
-// ErrInterrupted says that a run ended before anything was measured.
+// ErrInterrupted is returned if a run is canceled before anything was measured.
 var ErrInterrupted = errors.New("interrupted before anything was measured")
 
-// Run measures as config says. It calls watch a few times per second. The end of ctx ends the run
-// early, with the results so far. A result may come together with an error: if messages are missing,
-// for example.
+// Run runs a load test. It calls watch several times per second. Canceling ctx ends the run early with the
+// results so far. Run can return both a result and an error, for example if messages are missing.
 func Run(ctx context.Context, config Config, watch func(Progress)) (*Result, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -52,38 +51,38 @@ func Run(ctx context.Context, config Config, watch func(Progress)) (*Result, err
 	r := &run{
 		config:    config,
 		clock:     clock{time.Now()},
-		mark:      uint16(rand.Uint32()),
+		id:        uint16(rand.Uint32()),
 		watch:     watch,
 		latencies: newLatencies(),
 		lateness:  newLatencies(),
 		failed:    make(chan error, 1),
-		over:      make(chan struct{}),
+		done:      make(chan struct{}),
 	}
 	r.from.Store(math.MaxInt64)
 	defer r.close()
 	if err := r.connect(ctx); err != nil {
-		return nil, r.interruption(ctx, err)
+		return nil, r.interruptedOr(ctx, err)
 	}
-	r.read()
-	if err := r.greet(ctx); err != nil {
-		return nil, r.interruption(ctx, err)
+	r.startReaders()
+	if err := r.probe(ctx); err != nil {
+		return nil, r.interruptedOr(ctx, err)
 	}
 	return r.measure(ctx)
 }
 
-// interruption returns err unless the end of ctx is the reason for it.
-func (r *run) interruption(ctx context.Context, err error) error {
+// interruptedOr returns ErrInterrupted if ctx has ended, and err otherwise.
+func (r *run) interruptedOr(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ErrInterrupted
 	}
 	return err
 }
 
-// read starts the goroutine of every connection that reads.
-func (r *run) read() {
+// startReaders starts a reading goroutine for every connection.
+func (r *run) startReaders() {
 	for _, p := range r.pubs {
 		if r.config.Mode != Request {
-			r.serve(p.conn, nobody{})
+			r.serve(p.conn, nopHandler{})
 		}
 	}
 	for i, receiver := range r.receivers {
@@ -98,21 +97,21 @@ func (r *run) serve(c *conn, h handler) {
 	r.reading.Go(func() { r.fail(c.serve(h)) })
 }
 
-// fail ends the run because of an error. What fails because the run has ended is of no interest.
+// fail ends the run with err. Later errors, including those caused by closing, are ignored.
 func (r *run) fail(err error) {
 	select {
-	case <-r.over:
+	case <-r.done:
 	case r.failed <- err:
 	default:
 	}
 }
 
-// close ends all goroutines and connections. It may be called again.
+// close closes all connections and waits for the readers. It is idempotent.
 func (r *run) close() {
 	select {
-	case <-r.over:
+	case <-r.done:
 	default:
-		close(r.over)
+		close(r.done)
 	}
 	for _, c := range r.conns {
 		c.stream.Close()
@@ -120,19 +119,18 @@ func (r *run) close() {
 	r.reading.Wait()
 }
 
-// greet sends greetings until every receiver has heard every publisher. A subscription that its
-// server has confirmed is not known to the other servers of a cluster at once, and what was
-// published before that would look like a loss.
-func (r *run) greet(ctx context.Context) error {
+// probe sends probes until every publisher has reached all its receivers. A confirmed subscription takes time
+// to spread through a cluster, and messages published before that would count as lost.
+func (r *run) probe(ctx context.Context) error {
 	timeout := time.NewTimer(r.config.Timeout)
 	defer timeout.Stop()
 	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
 		missing := 0
 		for _, p := range r.pubs {
-			for _, l := range p.credit.ledgers {
-				if !l.hasHeard(p.index) {
+			for _, tr := range p.credit.trackers {
+				if !tr.hasProbe(p.index) {
 					missing++
-					if err := p.greet(); err != nil {
+					if err := p.probe(); err != nil {
 						return err
 					}
 					break
@@ -155,14 +153,14 @@ func (r *run) greet(ctx context.Context) error {
 	}
 }
 
-// unreachable explains why greetings do not arrive.
+// unreachable returns the error for probes that did not arrive.
 func (r *run) unreachable() error {
 	subject, timeout := r.config.subject(max(r.config.Subjects-1, 0)), r.config.Timeout
-	for _, l := range r.ledgers {
+	for _, tr := range r.trackers {
 		switch {
-		case l.refused.Load():
+		case tr.noResponders.Load():
 			return fmt.Errorf("nobody answers requests on %s (no responders)", subject)
-		case l.unheard.Load() > 0 && r.config.Mode == Request:
+		case tr.unprobed.Load() > 0 && r.config.Mode == Request:
 			return fmt.Errorf("no reply to requests on %s within %s", subject, timeout)
 		}
 	}

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// patience is how long a test waits for what should happen at once.
-const patience = 20 * time.Second
+// testTimeout limits the wait for events that should happen immediately.
+const testTimeout = 20 * time.Second
 
-func faithful(*fakeServer, int) (int, bool) { return 1, false }
+func deliverOnce(*fakeServer, int) (int, bool) { return 1, false }
 
-// small is a run of a hundred messages without a warm-up, so that their numbers are known.
-func small(s *fakeServer) Config {
+// smallConfig configures a run of 100 messages. It has no warm-up, so the sequence numbers are predictable.
+func smallConfig(s *fakeServer) Config {
 	return Config{Targets: []Target{s.target()}, Mode: PubSub, Pubs: 1, Subs: 1, Size: 32, Subject: "a", Group: "q",
-		Msgs: 100, Timeout: patience}
+		Msgs: 100, Timeout: testTimeout}
 }
 
 func ignore(Progress) {}
@@ -39,7 +39,7 @@ func TestRun(t *testing.T) {
 		{"one at a time", func(c *Config) { c.InFlight = 1 }, 100, 100},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			config := small(startFakeServer(t, faithful))
+			config := smallConfig(startFakeServer(t, deliverOnce))
 			tt.change(&config)
 			r, err := Run(t.Context(), config, ignore)
 			if err != nil {
@@ -56,7 +56,7 @@ func TestRun(t *testing.T) {
 }
 
 func TestWarmupDoesNotCount(t *testing.T) {
-	config := small(startFakeServer(t, faithful))
+	config := smallConfig(startFakeServer(t, deliverOnce))
 	config.Warmup, config.Rate = 100*time.Millisecond, 1000
 	r, err := Run(t.Context(), config, ignore)
 	if err != nil {
@@ -67,8 +67,8 @@ func TestWarmupDoesNotCount(t *testing.T) {
 	}
 }
 
-// Whatever a server does wrong is found and counted.
-func TestDisorderIsFound(t *testing.T) {
+// Every kind of delivery fault is detected and counted.
+func TestFaultsAreDetected(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		deliver func(s *fakeServer, n int) (int, bool)
@@ -90,9 +90,9 @@ func TestDisorderIsFound(t *testing.T) {
 		{"disorder", func(_ *fakeServer, n int) (int, bool) { return 1, n%50 == 7 }, Checks{Reordered: 2}, "2 out of order"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			config := small(startFakeServer(t, tt.deliver))
+			config := smallConfig(startFakeServer(t, tt.deliver))
 			if tt.checks.Lost > 0 {
-				config.Timeout = 500 * time.Millisecond // what is lost is waited for
+				config.Timeout = 500 * time.Millisecond // the run waits this long for lost messages
 			}
 			r, err := Run(t.Context(), config, ignore)
 			if err == nil || !strings.Contains(err.Error(), tt.says) {
@@ -105,26 +105,26 @@ func TestDisorderIsFound(t *testing.T) {
 	}
 }
 
-func TestServerHangsUp(t *testing.T) {
+func TestServerDisconnects(t *testing.T) {
 	s := startFakeServer(t, func(s *fakeServer, n int) (int, bool) {
 		if n == 50 {
 			s.closeAll()
 		}
 		return 1, false
 	})
-	r, err := Run(t.Context(), small(s), ignore)
+	r, err := Run(t.Context(), smallConfig(s), ignore)
 	if r != nil || err == nil || !strings.Contains(err.Error(), "nats://fake closed the connection of ") {
 		t.Errorf("got %+v, %v", r, err)
 	}
 }
 
-func TestServerFallsSilent(t *testing.T) {
+func TestServerStalls(t *testing.T) {
 	for _, subs := range []int{0, 1} {
 		s := startFakeServer(t, func(s *fakeServer, n int) (int, bool) {
-			s.deaf = n >= 50
+			s.stalled = n >= 50
 			return 1, false
 		})
-		config := small(s)
+		config := smallConfig(s)
 		config.Subs, config.Timeout = subs, 500*time.Millisecond
 		_, err := Run(t.Context(), config, ignore)
 		var stalled *StalledError
@@ -135,8 +135,8 @@ func TestServerFallsSilent(t *testing.T) {
 }
 
 func TestUnreachable(t *testing.T) {
-	one, other := startFakeServer(t, faithful), startFakeServer(t, faithful)
-	config := small(one)
+	one, other := startFakeServer(t, deliverOnce), startFakeServer(t, deliverOnce)
+	config := smallConfig(one)
 	config.Targets, config.Timeout = append(config.Targets, other.target()), 300*time.Millisecond
 	_, err := Run(t.Context(), config, ignore)
 	if err == nil || !strings.Contains(err.Error(), "are the servers connected to each other?") {
@@ -152,7 +152,7 @@ func TestInterrupt(t *testing.T) {
 		}
 		return 1, false
 	})
-	config := small(s)
+	config := smallConfig(s)
 	config.Msgs, config.Duration = 0, time.Hour
 	r, err := Run(ctx, config, ignore)
 	if err != nil || !r.Interrupted || r.Published.Messages < 50 || r.Checks != (Checks{}) {
@@ -163,8 +163,8 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-func TestProgressGoesOn(t *testing.T) {
-	config := small(startFakeServer(t, faithful))
+func TestProgressIsMonotonic(t *testing.T) {
+	config := smallConfig(startFakeServer(t, deliverOnce))
 	config.Rate, config.Warmup = 200, 200*time.Millisecond
 	last := map[string]float64{}
 	var phases []string

@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// observation is what there is to know at one moment about who works and who waits.
-type observation struct {
+// sample is a snapshot of the CPU and wait time counters.
+type sample struct {
 	at      int64
-	cpu     time.Duration // that this process has used
+	cpu     time.Duration // CPU time of this process
 	machine machineTime
-	readers []int64 // for how long each has waited for data
-	pubs    []int64 // for how long each has waited for room, credit, or its time
+	readers []int64 // time that each reader has waited for data
+	pubs    []int64 // time that each publisher has waited for the socket, credit or pacing
 }
 
-// machineTime is the time of all cores together, if the system tells; otherwise it is zero.
+// machineTime is the CPU time summed over all cores, or zero if it is unavailable.
 type machineTime struct{ busy, total float64 }
 
-func (r *run) observe() observation {
+func (r *run) sample() sample {
 	now := r.clock.now()
-	o := observation{at: now, cpu: cpuTime(), machine: readMachineTime()}
+	o := sample{at: now, cpu: cpuTime(), machine: readMachineTime()}
 	for _, c := range r.readers {
 		o.readers = append(o.readers, c.meter.reads.at(now))
 	}
@@ -38,17 +38,17 @@ func cpuTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// busiest returns the largest share of the time in which one of them did not wait.
+// busiest returns the highest utilization among clients, given their wait times in two samples.
 func busiest(begin, end []int64, elapsed int64) float64 {
-	most := 0.0
+	highest := 0.0
 	for i := range min(len(begin), len(end)) {
-		most = max(most, share(float64(elapsed-(end[i]-begin[i])), float64(elapsed)))
+		highest = max(highest, fraction(float64(elapsed-(end[i]-begin[i])), float64(elapsed)))
 	}
-	return most
+	return highest
 }
 
-// share returns part/whole, or 0 if there is no whole.
-func share(part, whole float64) float64 {
+// fraction returns part/whole clamped to [0, 1], or 0 if whole is not positive.
+func fraction(part, whole float64) float64 {
 	if whole <= 0 {
 		return 0
 	}

@@ -2,17 +2,17 @@ package loadtest
 
 import "math/bits"
 
-// seqSet is a set of numbers that mostly arrive in order: all below next, and a bitmap of those
-// beyond. The bitmap is empty as long as nothing is missing.
+// seqSet is a set of sequence numbers that mostly arrive in order. It contains all numbers below next, plus
+// the higher numbers in a bitmap. The bitmap is empty while there are no gaps.
 type seqSet struct {
 	next  uint64 // the lowest number that is missing
-	count uint64 // how many numbers there are
+	count uint64 // size of the set
 	// ahead has a bit for each number from base on; base is a multiple of 64 and at most next.
 	base  uint64
 	ahead []uint64
 }
 
-// maxAhead bounds the bitmap: a number so far ahead is not one that a publisher gave.
+// maxAhead limits the bitmap. A number further ahead cannot come from a publisher of this run.
 const maxAhead = 1 << 33
 
 // add adds n and reports whether it is new.

@@ -6,14 +6,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A seqSet is a set, whatever the order.
+// A seqSet behaves like a map for any order of insertion.
 func TestSeqSetIsASet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var s seqSet
 		model := map[uint64]bool{}
 		base := uint64(0)
 		for range rapid.IntRange(0, 400).Draw(t, "n") {
-			// Mostly what comes next, sometimes something around it.
+			// Usually add the next number, and sometimes a nearby one.
 			n := base
 			if rapid.IntRange(0, 3).Draw(t, "kind") == 0 {
 				n = rapid.Uint64Range(max(base, 70)-70, base+200).Draw(t, "number")
@@ -49,6 +49,6 @@ func TestSeqSetStaysSmall(t *testing.T) {
 		t.Errorf("%d words of %d in use, next is %d", len(s.ahead), cap(s.ahead), s.next)
 	}
 	if s.add(1 << 40) {
-		t.Error("a number from nowhere is taken for one of ours")
+		t.Error("a number beyond maxAhead was accepted")
 	}
 }

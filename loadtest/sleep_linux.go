@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// nap sleeps with the precision of the system, some 50 µs. [time.Sleep] rounds up to a
-// millisecond on Linux when nothing else is to do, which would spoil latencies that count from
-// when a message was due.
-func nap(d time.Duration) {
+// preciseSleep sleeps with the kernel's precision of about 50 µs. In an idle process on Linux, [time.Sleep]
+// rounds up to a millisecond, which would distort latencies measured from the scheduled send time.
+func preciseSleep(d time.Duration) {
 	request := syscall.NsecToTimespec(int64(d))
-	// An early end is no harm: the caller looks at the clock.
+	// Waking early is harmless, because the caller checks the clock.
 	_ = syscall.Nanosleep(&request, nil)
 }

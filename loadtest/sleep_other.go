@@ -4,5 +4,5 @@ package loadtest
 
 import "time"
 
-// nap sleeps.
-func nap(d time.Duration) { time.Sleep(d) }
+// preciseSleep sleeps for d.
+func preciseSleep(d time.Duration) { time.Sleep(d) }

@@ -2,36 +2,36 @@ package loadtest
 
 import "encoding/binary"
 
-// stamp is what a message carries for its receiver to check and to measure.
+// stamp holds the sender, sequence number and send time of a message.
 type stamp struct {
 	publisher int
 	seq       uint64
-	at        int64 // nanoseconds on the clock of the run: when it was, or should have been, sent
+	at        int64 // actual or scheduled send time, in nanoseconds on the run's clock
 }
 
 const (
-	// stampSize is the length of an encoded stamp: 16 bits publisher and 48 bits number, then
-	// 16 bits that mark the run and 48 bits time.
+	// stampSize is the length of an encoded stamp: the publisher (16 bits), the sequence number (48), the run
+	// ID (16) and the time (48).
 	stampSize = 16
 	low48     = 1<<48 - 1
-	// greeting is the number of the messages that find out whether a receiver can be reached.
-	greeting = low48
+	// probeSeq is the sequence number of probes, which test whether a receiver is reachable.
+	probeSeq = low48
 	// tokenSize is the length of a stamp as a token of a subject.
 	tokenSize = 2 * stampSize
 )
 
-// key joins publisher and number.
+// key packs the publisher and the sequence number into one integer.
 func (s stamp) key() uint64 { return uint64(s.publisher)<<48 | s.seq }
 
 func keyPublisher(key uint64) int { return int(key >> 48) }
 
-// put encodes s at the start of b. run tells the messages of one run from those of others.
+// put encodes s and the run ID at the start of b.
 func (s stamp) put(b []byte, run uint16) {
 	binary.LittleEndian.PutUint64(b, s.key())
 	binary.LittleEndian.PutUint64(b[8:], uint64(run)<<48|uint64(s.at)&low48)
 }
 
-// readStamp decodes the stamp at the start of b. It fails for what is not a message of this run.
+// readStamp decodes the stamp at the start of b, and reports whether it belongs to the given run.
 func readStamp(b []byte, run uint16) (stamp, bool) {
 	if len(b) < stampSize {
 		return stamp{}, false
@@ -51,7 +51,7 @@ func (s stamp) putToken(b []byte, run uint16) {
 	}
 }
 
-// readToken decodes what putToken wrote at the end of a subject.
+// readToken decodes the output of putToken at the end of a subject.
 func readToken(subject []byte, run uint16) (stamp, bool) {
 	if len(subject) < tokenSize {
 		return stamp{}, false

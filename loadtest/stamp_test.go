@@ -8,7 +8,7 @@ import (
 	"shoal/wire"
 )
 
-func TestStampSurvives(t *testing.T) {
+func TestStampRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := stamp{
 			publisher: rapid.IntRange(0, 1<<16-1).Draw(t, "publisher"),
@@ -22,7 +22,7 @@ func TestStampSurvives(t *testing.T) {
 			t.Fatalf("the payload says %+v, %v, want %+v", got, ok, s)
 		}
 		if _, ok := readStamp(payload, mark+1); ok {
-			t.Fatal("another run takes the message for its own")
+			t.Fatal("another run accepts the stamp")
 		}
 		token := make([]byte, tokenSize)
 		s.putToken(token, mark)
@@ -35,25 +35,25 @@ func TestStampSurvives(t *testing.T) {
 func TestForeignStamps(t *testing.T) {
 	for _, text := range []string{"", "short", "0123456789abcde"} {
 		if _, ok := readStamp([]byte(text), 0); ok {
-			t.Errorf("payload %q is taken for ours", text)
+			t.Errorf("payload %q is accepted as a stamp", text)
 		}
 	}
 	for _, text := range []string{"", "a.b", "_INBOX.0123456789abcdef0123456789abcdeg", "_INBOX.0123456789ABCDEF0123456789abcdef"} {
 		if _, ok := readToken([]byte(text), 0); ok {
-			t.Errorf("subject %q is taken for ours", text)
+			t.Errorf("subject %q is accepted as a stamp", text)
 		}
 	}
 }
 
-// What a publisher renders is what the protocol demands, whatever its shape.
-func TestForm(t *testing.T) {
+// Every kind of template produces a valid PUB.
+func TestTemplate(t *testing.T) {
 	for _, tt := range []struct {
 		inbox string
 		size  int
 	}{{"", 16}, {"", 128}, {"_INBOX.x.", 128}, {"_INBOX.x.", 3}, {"_INBOX.x.", 15}} {
-		f := newForm("a.b", tt.inbox, tt.size)
+		tmpl := newTemplate("a.b", tt.inbox, tt.size)
 		s := stamp{publisher: 7, seq: 1 << 40, at: 12345}
-		text := f.append([]byte("before"), s, 99)[len("before"):]
+		text := tmpl.append([]byte("before"), s, 99)[len("before"):]
 		var p wire.Parser
 		n, err := p.Next(text)
 		if err != nil || n != len(text) || p.Op.Verb != wire.Pub || string(p.Op.Subject) != "a.b" || len(p.Op.Payload) != tt.size {

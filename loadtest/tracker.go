@@ -5,113 +5,113 @@ import (
 	"sync/atomic"
 )
 
-// ledger keeps the books about what has arrived, from a range of publishers: at one subscriber, at
-// a queue group as a whole, or at one requester.
-type ledger struct {
-	first int // the publisher that index 0 of all slices stands for
-	// arrived counts the different messages of each publisher.
+// tracker records which messages from a range of publishers have arrived at one subscriber, one queue group
+// or one requester.
+type tracker struct {
+	first int // the publisher at index 0 of the slices
+	// arrived counts the distinct messages from each publisher.
 	arrived []atomic.Uint64
-	// wake is called when more has arrived from a publisher.
+	// wake is called when new messages from a publisher have arrived.
 	wake func(publisher int)
-	// refused is set when the server says that nobody is there to answer.
-	refused atomic.Bool
-	// unheard is the number of publishers without a greeting yet.
-	unheard atomic.Int64
+	// noResponders is set when the server replies with status 503.
+	noResponders atomic.Bool
+	// unprobed is the number of publishers whose probe has not arrived.
+	unprobed atomic.Int64
 
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields below
 	sets       []seqSet
-	heard      []bool
+	probed     []bool
 	duplicated uint64
 	reordered  uint64
-	fresh      []uint64 // scratch of add
-	touched    []int    // scratch of add
+	fresh      []uint64 // new messages per publisher in the current batch
+	touched    []int    // indexes of the non-zero elements of fresh
 }
 
-func newLedger(first, publishers int, wake func(int)) *ledger {
-	l := &ledger{
+func newTracker(first, publishers int, wake func(int)) *tracker {
+	tr := &tracker{
 		first:   first,
 		arrived: make([]atomic.Uint64, publishers),
 		wake:    wake,
 		sets:    make([]seqSet, publishers),
-		heard:   make([]bool, publishers),
+		probed:  make([]bool, publishers),
 		fresh:   make([]uint64, publishers),
 	}
-	l.unheard.Store(int64(publishers))
-	return l
+	tr.unprobed.Store(int64(publishers))
+	return tr
 }
 
-// covers reports whether the books are also about publisher.
-func (l *ledger) covers(publisher int) bool {
-	return publisher >= l.first && publisher-l.first < len(l.arrived)
+// covers reports whether publisher is in the tracked range.
+func (tr *tracker) covers(publisher int) bool {
+	return publisher >= tr.first && publisher-tr.first < len(tr.arrived)
 }
 
-// add enters a batch of messages, given as keys of their stamps. Those in late came behind others of
-// their publisher with higher numbers, so that they are either out of order or not new.
-func (l *ledger) add(keys, late []uint64) {
+// add records a batch of messages by their stamp keys. The messages in late arrived after a higher sequence
+// number from the same publisher, so they are reordered or duplicated.
+func (tr *tracker) add(keys, late []uint64) {
 	if len(keys) == 0 && len(late) == 0 {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
 	for _, key := range keys {
-		l.enter(key)
+		tr.record(key)
 	}
 	for _, key := range late {
-		if l.enter(key) {
-			l.reordered++
+		if tr.record(key) {
+			tr.reordered++
 		}
 	}
-	for _, i := range l.touched {
-		l.arrived[i].Add(l.fresh[i])
-		l.fresh[i] = 0
-		l.wake(l.first + i)
+	for _, i := range tr.touched {
+		tr.arrived[i].Add(tr.fresh[i])
+		tr.fresh[i] = 0
+		tr.wake(tr.first + i)
 	}
-	l.touched = l.touched[:0]
+	tr.touched = tr.touched[:0]
 }
 
-// enter enters one message and reports whether it is new.
-func (l *ledger) enter(key uint64) bool {
-	i := keyPublisher(key) - l.first
-	if !l.sets[i].add(key & low48) {
-		l.duplicated++
+// record records one message and reports whether it is new.
+func (tr *tracker) record(key uint64) bool {
+	i := keyPublisher(key) - tr.first
+	if !tr.sets[i].add(key & low48) {
+		tr.duplicated++
 		return false
 	}
-	if l.fresh[i] == 0 {
-		l.touched = append(l.touched, i)
+	if tr.fresh[i] == 0 {
+		tr.touched = append(tr.touched, i)
 	}
-	l.fresh[i]++
+	tr.fresh[i]++
 	return true
 }
 
-// greet enters a greeting.
-func (l *ledger) greet(publisher int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if i := publisher - l.first; !l.heard[i] {
-		l.heard[i] = true
-		l.unheard.Add(-1)
+// recordProbe records a probe from publisher.
+func (tr *tracker) recordProbe(publisher int) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if i := publisher - tr.first; !tr.probed[i] {
+		tr.probed[i] = true
+		tr.unprobed.Add(-1)
 	}
 }
 
-// hasHeard reports whether a greeting of publisher has arrived.
-func (l *ledger) hasHeard(publisher int) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.heard[publisher-l.first]
+// hasProbe reports whether a probe from publisher has arrived.
+func (tr *tracker) hasProbe(publisher int) bool {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.probed[publisher-tr.first]
 }
 
-// disorder returns how many messages came more than once, and how many out of order.
-func (l *ledger) disorder() (duplicated, reordered uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.duplicated, l.reordered
+// faults returns the numbers of duplicated and reordered messages.
+func (tr *tracker) faults() (duplicated, reordered uint64) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.duplicated, tr.reordered
 }
 
-// total returns how many different messages have arrived.
-func (l *ledger) total() uint64 {
+// total returns the number of distinct messages that have arrived.
+func (tr *tracker) total() uint64 {
 	sum := uint64(0)
-	for i := range l.arrived {
-		sum += l.arrived[i].Load()
+	for i := range tr.arrived {
+		sum += tr.arrived[i].Load()
 	}
 	return sum
 }
