@@ -94,8 +94,8 @@ func TestNodeFailover(t *testing.T) {
 	for _, library := range nodeLibraries {
 		t.Run(filepath.Base(library), func(t *testing.T) {
 			var got []string
-			runNode(t, func(_ string, line ...any) { got = append(got, line[0].(string)) }, library, full.URL()+","+other.URL(), "elsewhere")
-			if want := []string{"# elsewhere", "connected"}; !slices.Equal(got, want) {
+			runNode(t, func(_ string, line ...any) { got = append(got, line[0].(string)) }, library, full.URL()+","+other.URL(), "failover")
+			if want := []string{"# failover", "connected"}; !slices.Equal(got, want) {
 				t.Errorf("the program printed %q, not %q", got, want)
 			}
 		})

@@ -1,15 +1,15 @@
-# Functions that give each node of a cluster a network of its own, which can be cut off from those of
-# the others, for scripts/nodes.sh and the scripts that source that.
+# Functions that put each node in a separate network namespace, so that the cluster can be partitioned.
+# scripts/nodes.sh sources this file. The functions need root.
 #
-# A node is in a network namespace with two interfaces. One goes to a switch that only nodes are at; there
-# is another switch, for those that are cut off. The other interface goes to this machine, so that clients
-# and the monitoring page stay within reach whatever happens between the nodes. All of that takes root.
+# Each namespace has two interfaces. The cluster interface connects to the switch "mesh", or to the
+# switch "away" during a partition. The client interface connects to the host, so clients and monitoring
+# keep working during a partition.
 #
-# Names and addresses have a number that is made from the name of $state, so that several clusters get
-# along: namespaces shoal-7 for the switches and shoal-7-1 for node-1, an interface shoal7 on this
-# machine, addresses 10.201.7.11 for clients of node-1, and 10.202.7.11 for other nodes.
+# Names and addresses contain a number derived from $state, so that several clusters can coexist. For
+# number 7, the switches are in namespace shoal-7 and the host interface is shoal7. node-1 is in
+# namespace shoal-7-1, with client address 10.201.7.11 and cluster address 10.202.7.11.
 
-# has_networks: reports whether the nodes have networks of their own.
+# has_networks: reports whether the nodes run in network namespaces.
 has_networks() { [[ -f $state/networks ]]; }
 
 # network_number: prints the number of the cluster.
@@ -19,14 +19,14 @@ network_number() {
 	echo $((${sum%% *} % 250 + 1))
 }
 
-# can_have_networks: fails if networks cannot be made here.
-can_have_networks() {
-	[[ $(uname) == Linux ]] || fail "networks of their own need Linux"
-	command -v ip >/dev/null || fail "networks of their own need the program ip, in Debian's package iproute2"
+# require_networks: exits with an error if this machine cannot create the networks.
+require_networks() {
+	[[ $(uname) == Linux ]] || fail "--networks needs Linux"
+	command -v ip >/dev/null || fail "--networks needs the ip command (Debian package iproute2)"
 	((EUID == 0)) || fail "only root can make networks for the nodes: sudo scripts/cluster up ..."
 }
 
-# make_switches: makes what the networks of nodes are connected to.
+# make_switches: creates the bridges that connect the namespaces.
 make_switches() {
 	local id switch
 	id=$(network_number)
@@ -42,52 +42,52 @@ make_switches() {
 	touch "$state/networks"
 }
 
-# place_of DIR: prints the place of a node among the others, a number. It is 100 for the temporary one.
-place_of() {
+# index_of DIR: prints the number of a node. The temporary node is 100.
+index_of() {
 	local name=${1##*/node-}
 	if [[ $name == T ]]; then name=100; fi
 	echo "$name"
 }
 
 # namespace_of DIR: prints the name of a node's namespace.
-namespace_of() { echo "shoal-$(network_number)-$(place_of "$1")"; }
+namespace_of() { echo "shoal-$(network_number)-$(index_of "$1")"; }
 
-# address_of DIR PURPOSE: prints the address at which a node serves clients, or cluster.
+# address_of DIR PURPOSE: prints a node's address. PURPOSE is clients or cluster.
 address_of() {
 	local net=201
 	has_networks || { echo 127.0.0.1; return; }
 	if [[ $2 == cluster ]]; then net=202; fi
-	echo "10.$net.$(network_number).$(($(place_of "$1") + 10))"
+	echo "10.$net.$(network_number).$(($(index_of "$1") + 10))"
 }
 
-# make_network DIR: makes the network of a node, unless that is there.
+# make_network DIR: creates the namespace of a node unless it exists.
 make_network() {
-	local id place space
-	id=$(network_number) place=$(place_of "$1") space=$(namespace_of "$1")
-	! ip netns list | grep -q "^$space\b" || return 0
-	ip netns add "$space"
-	ip -n "$space" link set lo up
-	ip link add "shoal$id-$place" type veth peer name clients netns "$space"
-	ip link set "shoal$id-$place" master "shoal$id" up
-	ip -n "shoal-$id" link add "node-$place" type veth peer name cluster netns "$space"
-	ip -n "shoal-$id" link set "node-$place" master mesh up
-	ip -n "$space" address add "$(address_of "$1" clients)/24" dev clients
-	ip -n "$space" address add "$(address_of "$1" cluster)/24" dev cluster
-	ip -n "$space" link set clients up
-	ip -n "$space" link set cluster up
+	local id index namespace
+	id=$(network_number) index=$(index_of "$1") namespace=$(namespace_of "$1")
+	! ip netns list | grep -q "^$namespace\b" || return 0
+	ip netns add "$namespace"
+	ip -n "$namespace" link set lo up
+	ip link add "shoal$id-$index" type veth peer name clients netns "$namespace"
+	ip link set "shoal$id-$index" master "shoal$id" up
+	ip -n "shoal-$id" link add "node-$index" type veth peer name cluster netns "$namespace"
+	ip -n "shoal-$id" link set "node-$index" master mesh up
+	ip -n "$namespace" address add "$(address_of "$1" clients)/24" dev clients
+	ip -n "$namespace" address add "$(address_of "$1" cluster)/24" dev cluster
+	ip -n "$namespace" link set clients up
+	ip -n "$namespace" link set cluster up
 }
 
-# plug DIR SWITCH: has the line to the other nodes end at a switch, mesh or away, without the node being told.
+# plug DIR SWITCH: moves a node's cluster link to the switch mesh or away. The node sees no link change.
 plug() {
-	ip -n "shoal-$(network_number)" link set "node-$(place_of "$1")" master "$2"
+	ip -n "shoal-$(network_number)" link set "node-$(index_of "$1")" master "$2"
 	if [[ $2 == away ]]; then touch "$1/apart"; else rm -f "$1/apart"; fi
 }
 
-# is_apart DIR: reports whether a node is cut off.
-is_apart() { [[ -f $1/apart ]]; }
+# is_partitioned DIR: reports whether a node is on the switch away.
+is_partitioned() { [[ -f $1/apart ]]; }
 
-# remove_networks: removes all networks of the cluster. Namespaces take their time to end, so the interfaces on
-# this machine, whose names are wanted again, are removed beforehand.
+# remove_networks: removes all networks of the cluster. The kernel deletes namespaces asynchronously, so
+# the host interfaces are removed first to free their names.
 remove_networks() {
 	local id name
 	id=$(network_number)

@@ -1,10 +1,9 @@
-# Functions that start, watch and stop shoal nodes on this machine, on its loopback interface or on
-# networks of their own (scripts/networks.sh), for the scripts that source this file from the root of the
-# repository.
+# Functions that start, inspect and stop local shoal nodes. The nodes use the loopback interface or
+# separate network namespaces (see scripts/networks.sh). Source this file from the repository root.
 #
-# Everything about a node is in a directory below $state: its process, its configuration file, its log, its
-# ports file with all URLs, and "ports", the ports that it keeps when it is started again. Names are node-1, node-2
-# and so on; node-T is the temporary one of scripts/rolling-upgrade.
+# Each node has a directory below $state with its process ID, config file, log and ports file. The file
+# "ports" lists the ports to reuse after a restart. The nodes are named node-1, node-2 and so on. node-T
+# is the temporary node of scripts/rolling-upgrade.
 
 state=${SHOAL_CLUSTER_STATE:-.run/cluster}
 shoal=$PWD/bin/shoal
@@ -12,7 +11,7 @@ deadline=15 # seconds for a node to start, to find its peers, to pass on a messa
 
 source scripts/networks.sh
 
-# The credentials of whoever calls must not get in the way: clients of these nodes need none.
+# Ignore the caller's URLs and credentials. Clients of these nodes need no credentials.
 unset SHOAL_URL NATS_URL SHOAL_USER SHOAL_PASS SHOAL_AUTH SHOAL_INVITE SHOAL_GOSSIP_KEY
 
 fail() {
@@ -20,13 +19,13 @@ fail() {
 	exit 1
 }
 
-# started_at PID: prints when a process was started, in whatever unit. Together with its number it
-# is the identity of a process: the number alone is used again some day.
+# started_at PID: prints the start time of a process, in a system-specific format. PIDs are reused, so
+# only the PID and start time together identify a process.
 started_at() {
 	if [[ -d /proc/self ]]; then
 		local stat fields
 		stat=$(cat "/proc/$1/stat" 2>/dev/null) || return
-		# The program's name, in parentheses, may contain blanks: count the fields after it.
+		# The name in parentheses may contain spaces, so count the fields after it.
 		read -r -a fields <<<"${stat##*)}"
 		[[ ${fields[0]} != Z ]] || return
 		echo "${fields[19]}"
@@ -35,7 +34,7 @@ started_at() {
 	fi
 }
 
-# process_of DIR: prints the process number of a node, if that node still runs.
+# process_of DIR: prints the PID of a node if it is running.
 process_of() {
 	local pid start
 	{ read -r pid && read -r start; } <"$1/process" 2>/dev/null || return
@@ -50,9 +49,9 @@ is_frozen() {
 	[[ $(ps -o state= -p "$pid") == T* ]]
 }
 
-has_ended() { ! process_of "$1" >/dev/null; }
+has_exited() { ! process_of "$1" >/dev/null; }
 
-# url_of DIR KEY: prints a URL of a node, once its ports file is there.
+# url_of DIR KEY: prints a URL from the node's ports file, if the file exists.
 url_of() {
 	local file
 	for file in "$1"/*.ports; do
@@ -86,11 +85,11 @@ nodes() {
 	done | sort -n | while read -r name; do echo "$state/node-$name"; done
 }
 
-# running: prints the directories of the nodes that run.
+# running: prints the directories of the running nodes.
 running() {
 	local dir
 	for dir in $(nodes); do
-		has_ended "$dir" || echo "$dir"
+		has_exited "$dir" || echo "$dir"
 	done
 }
 
@@ -101,11 +100,11 @@ urls() {
 	echo "${all#,}"
 }
 
-# make_password: makes the password by which the nodes know each other.
+# make_password: generates the cluster password.
 make_password() { (umask 077; od -An -N16 -tx1 /dev/urandom | tr -d ' \n' >"$state/password"); }
 
-# configure DIR ADDRESS: writes the configuration file of a node, which has what is not for the process list. All
-# versions of shoal understand it.
+# configure DIR ADDRESS: writes the node's config file, which keeps the password out of the process list.
+# The file works with every version of shoal.
 configure() {
 	local authorization=
 	if [[ -f $state/password ]]; then
@@ -116,11 +115,10 @@ configure() {
 
 is_ready() { [[ -n $(url_of "$1" nats) ]]; }
 
-is_ready_or_gone() { is_ready "$1" || has_ended "$1"; }
+is_ready_or_gone() { is_ready "$1" || has_exited "$1"; }
 
-# start DIR URLS [BINARY]: starts a node that joins the others through their cluster URLS, and
-# returns when it serves clients. It listens on the ports that it had before, or on free ones. It
-# gossips if there is a file $state/gossip.
+# start DIR URLS [BINARY]: starts a node that joins the cluster at URLS, and returns when it accepts
+# clients. The node reuses its previous ports or picks free ones. It uses gossip if $state/gossip exists.
 start() {
 	local dir=$1 routes=$2 binary=${3:-$shoal} pid flag
 	local client=-1 cluster=-1 monitoring=-1
@@ -138,9 +136,9 @@ start() {
 		flags=(--routes "$routes")
 	fi
 	if [[ -f $state/flags ]]; then while IFS= read -r flag; do extra+=("$flag"); done <"$state/flags"; fi
-	rm -f "$dir"/*.ports # a node that was killed has left its own
+	rm -f "$dir"/*.ports # a killed node leaves a stale ports file
 	configure "$dir" "$(address_of "$dir" cluster):$cluster"
-	# Clients that are asked to leave a local node need no long time for it.
+	# Local clients reconnect quickly, so lame duck mode can be short.
 	nohup ${inside[@]+"${inside[@]}"} "$binary" -c "$dir/conf" -a "$(address_of "$dir" clients)" -p "$client" -m "$monitoring" \
 		-n "${dir##*/}" --ports_file_dir "$dir" -l "$dir/log" \
 		--lame_duck_duration 5s --lame_duck_grace_period 1s \
@@ -169,17 +167,17 @@ stop() {
 	local dir
 	for dir; do
 		signal "$dir" TERM
-		signal "$dir" CONT # or one that is frozen would not see it
+		signal "$dir" CONT # a frozen node cannot handle TERM
 	done
 	for dir; do
-		if ! wait_for has_ended "$dir"; then
+		if ! wait_for has_exited "$dir"; then
 			echo "${dir##*/} does not stop, killing it" >&2
 			signal "$dir" KILL
 		fi
 	done
 }
 
-# stop_all: stops all nodes that run.
+# stop_all: stops all running nodes.
 stop_all() {
 	local dir
 	local -a all=()
@@ -187,7 +185,7 @@ stop_all() {
 	stop ${all[@]+"${all[@]}"}
 }
 
-# page DIR PATH: prints a monitoring page of a node. Bash does it, since not everybody has curl.
+# page DIR PATH: prints a monitoring page of a node. It uses /dev/tcp, because curl may be missing.
 page() {
 	local port line
 	port=$(port_of "$1" monitoring)
@@ -199,10 +197,10 @@ page() {
 	} 9<>"/dev/tcp/$(address_of "$1" clients)/$port"
 } 2>/dev/null
 
-# routes_of DIR: prints how many peers a node has routes to whose interest it knows.
+# routes_of DIR: prints the number of a node's synchronized routes.
 routes_of() { page "$1" /routez | grep -c '"synchronized": true' || true; }
 
-# is_mesh: reports whether every running node knows every other.
+# is_mesh: reports whether the running nodes form a full mesh.
 is_mesh() {
 	local dir dirs
 	dirs=$(running)
@@ -218,7 +216,7 @@ show() {
 	for dir in $(nodes); do
 		if ! pid=$(process_of "$dir"); then
 			pid=gone
-		elif is_apart "$dir"; then
+		elif is_partitioned "$dir"; then
 			pid=apart
 		fi
 		! is_frozen "$dir" || pid=frozen

@@ -1,11 +1,11 @@
-// Programs that use the client library for C against a server and print what they observe, less what may differ
-// from run to run.
+// These programs use the C client library against a server. They print only observations that are the
+// same in every run.
 //
 //   programs URL
 //
-// The server lets in clients without credentials, and a user "few" with the password "pass", who may use the subject
-// "few" only. The last program prints "subscribed", expects the server to become a lame duck, and another one to
-// take its place.
+// The server must accept clients without credentials. It must also have a user "few" with password
+// "pass" that may use only the subject "few". The last program prints "subscribed". It then expects the
+// server to enter lame duck mode and a new server to replace it.
 
 #include <inttypes.h>
 #include <nats/nats.h>
@@ -16,12 +16,12 @@
 #include <string.h>
 #include <time.h>
 
-// How long to wait for what normally takes a moment, in milliseconds.
-static const int64_t patience = 60000;
+// timeoutMs limits the wait for an operation that is normally instant.
+static const int64_t timeoutMs = 60000;
 
 static const char *url;
 
-// note prints a line at once.
+// note prints a line and flushes it.
 static void note(const char *format, ...)
 {
 	va_list args;
@@ -32,7 +32,7 @@ static void note(const char *format, ...)
 	fflush(stdout);
 }
 
-// must ends the process if something has gone wrong.
+// must exits on an error.
 static void must(natsStatus s, const char *what)
 {
 	if (s != NATS_OK) {
@@ -47,7 +47,7 @@ static void await(sem_t *event, const char *what)
 {
 	struct timespec deadline;
 	clock_gettime(CLOCK_REALTIME, &deadline);
-	deadline.tv_sec += patience / 1000;
+	deadline.tv_sec += timeoutMs / 1000;
 	if (sem_timedwait(event, &deadline) != 0) {
 		fprintf(stderr, "not within a minute: %s\n", what);
 		exit(1);
@@ -59,7 +59,7 @@ static natsOptions *options(void)
 	natsOptions *o;
 	MUST(natsOptions_Create(&o));
 	MUST(natsOptions_SetURL(o, url));
-	MUST(natsOptions_SetTimeout(o, patience));
+	MUST(natsOptions_SetTimeout(o, timeoutMs));
 	return o;
 }
 
@@ -72,7 +72,7 @@ static natsConnection *dial(natsOptions *o)
 	return nc;
 }
 
-static void end(natsConnection *nc, natsSubscription *sub)
+static void destroy(natsConnection *nc, natsSubscription *sub)
 {
 	natsSubscription_Destroy(sub);
 	natsConnection_Destroy(nc);
@@ -82,7 +82,7 @@ static void end(natsConnection *nc, natsSubscription *sub)
 static void noteNext(natsSubscription *sub)
 {
 	natsMsg *m;
-	MUST(natsSubscription_NextMsg(&m, sub, patience));
+	MUST(natsSubscription_NextMsg(&m, sub, timeoutMs));
 	const char *reply = natsMsg_GetReply(m);
 	note("%s %s %.*s", natsMsg_GetSubject(m), reply ? reply : "-", natsMsg_GetDataLength(m), natsMsg_GetData(m));
 	natsMsg_Destroy(m);
@@ -104,10 +104,10 @@ static void serverInformation(void)
 	note("maximum %" PRId64 ", headers %s", natsConnection_GetMaxPayload(nc), natsStatus_GetText(natsConnection_HasHeaderSupport(nc)));
 	free(ip);
 	free(servers);
-	end(nc, NULL);
+	destroy(nc, NULL);
 }
 
-// publishAndSubscribe also has the server confirm and check everything.
+// publishAndSubscribe also enables verbose and pedantic mode.
 static void publishAndSubscribe(void)
 {
 	natsOptions *o = options();
@@ -122,8 +122,8 @@ static void publishAndSubscribe(void)
 	for (int i = 0; i < 3; i++)
 		noteNext(sub);
 	natsMsg *m = NULL;
-	note("then: %s", natsStatus_GetText(natsSubscription_NextMsg(&m, sub, patience)));
-	end(nc, sub);
+	note("then: %s", natsStatus_GetText(natsSubscription_NextMsg(&m, sub, timeoutMs)));
+	destroy(nc, sub);
 }
 
 static void headers(void)
@@ -139,12 +139,12 @@ static void headers(void)
 	MUST(natsMsgHeader_Add(m, "Color", "blue"));
 	MUST(natsConnection_PublishMsg(nc, m));
 	natsMsg_Destroy(m);
-	MUST(natsSubscription_NextMsg(&m, sub, patience));
+	MUST(natsSubscription_NextMsg(&m, sub, timeoutMs));
 	MUST(natsMsgHeader_Values(m, "Color", &values, &count));
 	note("%d: %s %s %.*s", count, values[0], values[count - 1], natsMsg_GetDataLength(m), natsMsg_GetData(m));
 	free(values);
 	natsMsg_Destroy(m);
-	end(nc, sub);
+	destroy(nc, sub);
 }
 
 static void answer(natsConnection *nc, natsSubscription *sub, natsMsg *m, void *closure)
@@ -162,13 +162,13 @@ static void request(void)
 	MUST(natsConnection_QueueSubscribe(&sub, service, "echo", "services", answer, NULL));
 	MUST(natsConnection_Flush(service));
 	for (int i = 0; i < 20; i++) {
-		MUST(natsConnection_RequestString(&m, nc, "echo", "echo?", patience));
+		MUST(natsConnection_RequestString(&m, nc, "echo", "echo?", timeoutMs));
 		note("%.*s", natsMsg_GetDataLength(m), natsMsg_GetData(m));
 		natsMsg_Destroy(m);
 	}
-	note("nobody: %s", natsStatus_GetText(natsConnection_RequestString(&m, nc, "nobody", "?", patience)));
-	end(service, sub);
-	end(nc, NULL);
+	note("nobody: %s", natsStatus_GetText(natsConnection_RequestString(&m, nc, "nobody", "?", timeoutMs)));
+	destroy(service, sub);
+	destroy(nc, NULL);
 }
 
 static void refusedLogin(void)
@@ -181,7 +181,7 @@ static void refusedLogin(void)
 	natsOptions_Destroy(o);
 }
 
-static void failed(natsConnection *nc, natsSubscription *sub, natsStatus s, void *closure)
+static void onError(natsConnection *nc, natsSubscription *sub, natsStatus s, void *closure)
 {
 	(void)sub;
 	const char *text = "";
@@ -196,7 +196,7 @@ static void refusedSubjects(void)
 	sem_init(&refused, 0, 0);
 	natsOptions *o = options();
 	MUST(natsOptions_SetUserInfo(o, "few", "pass"));
-	MUST(natsOptions_SetErrorHandler(o, failed, &refused));
+	MUST(natsOptions_SetErrorHandler(o, onError, &refused));
 	natsConnection *nc = dial(o);
 	natsSubscription *sub, *few;
 	MUST(natsConnection_PublishString(nc, "many", "x"));
@@ -207,7 +207,7 @@ static void refusedSubjects(void)
 	MUST(natsConnection_PublishString(nc, "few", "still there"));
 	noteNext(few);
 	natsSubscription_Destroy(few);
-	end(nc, sub);
+	destroy(nc, sub);
 }
 
 static void largeMessages(void)
@@ -219,12 +219,12 @@ static void largeMessages(void)
 	char *data = calloc(1, size + 1);
 	MUST(natsConnection_SubscribeSync(&sub, nc, "large"));
 	MUST(natsConnection_Publish(nc, "large", data, size));
-	MUST(natsSubscription_NextMsg(&m, sub, patience));
+	MUST(natsSubscription_NextMsg(&m, sub, timeoutMs));
 	note("%d", natsMsg_GetDataLength(m));
 	natsMsg_Destroy(m);
 	note("one byte more: %s", natsStatus_GetText(natsConnection_Publish(nc, "large", data, size + 1)));
 	free(data);
-	end(nc, sub);
+	destroy(nc, sub);
 }
 
 static void slowConsumer(void)
@@ -232,7 +232,7 @@ static void slowConsumer(void)
 	sem_t slow;
 	sem_init(&slow, 0, 0);
 	natsOptions *o = options();
-	MUST(natsOptions_SetErrorHandler(o, failed, &slow));
+	MUST(natsOptions_SetErrorHandler(o, onError, &slow));
 	natsConnection *nc = dial(o);
 	natsSubscription *sub;
 	int64_t dropped;
@@ -240,11 +240,11 @@ static void slowConsumer(void)
 	MUST(natsSubscription_SetPendingLimits(sub, 10, -1));
 	for (int i = 0; i < 100; i++)
 		MUST(natsConnection_PublishString(nc, "fast", "x"));
-	MUST(natsConnection_FlushTimeout(nc, patience));
+	MUST(natsConnection_FlushTimeout(nc, timeoutMs));
 	await(&slow, "an error for slow consumers");
 	MUST(natsSubscription_GetDropped(sub, &dropped));
 	note("%d dropped", (int)dropped);
-	end(nc, sub);
+	destroy(nc, sub);
 }
 
 static void count(natsConnection *nc, natsSubscription *sub, natsMsg *m, void *closure)
@@ -254,7 +254,7 @@ static void count(natsConnection *nc, natsSubscription *sub, natsMsg *m, void *c
 	natsMsg_Destroy(m);
 }
 
-static void happened(natsConnection *nc, void *closure)
+static void onEvent(natsConnection *nc, void *closure)
 {
 	(void)nc;
 	sem_post(closure);
@@ -265,7 +265,7 @@ static void drain(void)
 	sem_t closed;
 	sem_init(&closed, 0, 0);
 	natsOptions *o = options();
-	MUST(natsOptions_SetClosedCB(o, happened, &closed));
+	MUST(natsOptions_SetClosedCB(o, onEvent, &closed));
 	natsConnection *nc = dial(o), *publisher = dial(options());
 	natsSubscription *sub;
 	int got = 0;
@@ -273,12 +273,12 @@ static void drain(void)
 	MUST(natsConnection_Flush(nc));
 	for (int i = 0; i < 2000; i++)
 		MUST(natsConnection_PublishString(publisher, "many", "x"));
-	MUST(natsConnection_FlushTimeout(publisher, patience));
-	MUST(natsConnection_DrainTimeout(nc, patience));
+	MUST(natsConnection_FlushTimeout(publisher, timeoutMs));
+	MUST(natsConnection_DrainTimeout(nc, timeoutMs));
 	await(&closed, "the end of a connection that is drained");
 	note("%d", got);
-	end(nc, sub);
-	end(publisher, NULL);
+	destroy(nc, sub);
+	destroy(publisher, NULL);
 }
 
 static void lameDuck(void)
@@ -288,9 +288,9 @@ static void lameDuck(void)
 	sem_init(&lost, 0, 0);
 	sem_init(&back, 0, 0);
 	natsOptions *o = options();
-	MUST(natsOptions_SetLameDuckModeCB(o, happened, &lame));
-	MUST(natsOptions_SetDisconnectedCB(o, happened, &lost));
-	MUST(natsOptions_SetReconnectedCB(o, happened, &back));
+	MUST(natsOptions_SetLameDuckModeCB(o, onEvent, &lame));
+	MUST(natsOptions_SetDisconnectedCB(o, onEvent, &lost));
+	MUST(natsOptions_SetReconnectedCB(o, onEvent, &back));
 	MUST(natsOptions_SetMaxReconnect(o, -1));
 	MUST(natsOptions_SetReconnectWait(o, 20));
 	natsConnection *nc = dial(o);
@@ -298,13 +298,13 @@ static void lameDuck(void)
 	MUST(natsConnection_SubscribeSync(&sub, nc, "again"));
 	MUST(natsConnection_Flush(nc));
 	note("subscribed");
-	await(&lame, "the news of a lame duck");
+	await(&lame, "the lame duck notification");
 	note("lame duck");
-	await(&lost, "the end of its connections");
+	await(&lost, "the disconnect");
 	await(&back, "another server");
 	MUST(natsConnection_PublishString(nc, "again", "hello"));
 	noteNext(sub);
-	end(nc, sub);
+	destroy(nc, sub);
 }
 
 int main(int argc, char **argv)

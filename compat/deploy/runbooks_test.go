@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// runbooks says how to prepare the machines on which a chapter of docs/service.md is typed, and what has to
-// hold afterwards.
+// runbooks holds the setup and the final check for each runbook in docs/service.md, keyed by title.
 var runbooks = map[string]struct {
 	machines int
 	before   func(s *site)
@@ -187,7 +186,7 @@ func needPrograms(t *testing.T) {
 	}
 }
 
-// TestRunbooks types what docs/service.md tells operators to.
+// TestRunbooks runs the commands of each runbook in docs/service.md.
 func TestRunbooks(t *testing.T) {
 	needPrograms(t)
 	content, err := os.ReadFile("../../docs/service.md")

@@ -1,9 +1,9 @@
-// Runs programs.mjs in a browser. The packages of npm are made for Node.js, which loads modules with
-// require(): this does it as well, as far as they need it.
+// Runs programs.mjs in a browser. The npm packages use the require() of Node.js, so this file implements
+// a minimal version of it.
 
 import { run } from "./programs.mjs";
 
-/** What a module is called, and where it is. */
+/** The path of each package's main module. */
 const packages = {
   "@nats-io/nats-core": "/node_modules/@nats-io/nats-core/lib/mod.js",
   "@nats-io/nkeys": "/node_modules/@nats-io/nkeys/lib/mod.js",
@@ -30,7 +30,7 @@ function load(path) {
 
 window.nats = load(packages["@nats-io/nats-core"]);
 
-/** Returns what the programs observe of the server at url. */
+/** Runs the programs against url and returns their observations. */
 window.run = async (url) => {
   const notes = [];
   await run(window.nats, url, (line) => notes.push(line));

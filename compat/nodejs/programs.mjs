@@ -1,8 +1,8 @@
-// Programs that use a client library for JavaScript against a server and note what they observe, less what
-// may differ from run to run. They run under Node.js, see run.mjs, and in browsers, see browser.mjs.
+// These programs use a JavaScript client library against a server. They note only observations that are
+// the same in every run. run.mjs runs them in Node.js, and browser.mjs in a browser.
 
-/** How long to wait for what normally takes a moment, in milliseconds. */
-const patience = 60_000;
+/** Limits the wait for an operation that is normally instant. */
+const timeoutMs = 60_000;
 
 let nats, note, connect;
 
@@ -75,9 +75,9 @@ async function request() {
   await service.flush();
   const client = await connect();
   for (let i = 0; i < 50; i++) {
-    note((await client.request("double", `${i}`, { timeout: patience })).string());
+    note((await client.request("double", `${i}`, { timeout: timeoutMs })).string());
   }
-  note((await client.request("double", "old", { timeout: patience, noMux: true, reply: "x.y" })).string());
+  note((await client.request("double", "old", { timeout: timeoutMs, noMux: true, reply: "x.y" })).string());
   await service.close();
   await client.close();
 }
@@ -90,7 +90,7 @@ async function requestMany() {
   }
   const client = await connect();
   const replies = [];
-  const options = { strategy: "count", maxMessages: 3, maxWait: patience };
+  const options = { strategy: "count", maxMessages: 3, maxWait: timeoutMs };
   for await (const reply of await client.requestMany("who", "?", options)) {
     replies.push(reply.string());
   }
@@ -101,7 +101,7 @@ async function requestMany() {
 async function noResponders() {
   const client = await connect();
   try {
-    await client.request("nobody.home", "?", { timeout: patience });
+    await client.request("nobody.home", "?", { timeout: timeoutMs });
     note("an answer");
   } catch (error) {
     note(error.name, error.code, error.message);
@@ -221,7 +221,7 @@ async function lameDuck() {
   note("subscribed");
   const types = [];
   for await (const status of statuses) {
-    if (status.type !== "reconnecting") { // there is one for each attempt
+    if (status.type !== "reconnecting") { // emitted once per attempt, so the count varies
       types.push(status.type);
     }
     if (status.type === "reconnect") {
@@ -248,33 +248,36 @@ const programs = [
   large,
 ];
 
-// elsewhere connects to the second of two servers, as the first one is full. It has no time to wait for a time-out.
-async function elsewhere() {
+// failover connects to the second server, because the first is full. The connect timeout is longer than
+// the test, so failover must not depend on it.
+async function failover() {
   const nc = await connect({ noRandomize: true, timeout: 10 * 60_000 });
   note("connected");
   await nc.close();
 }
 
-/** Programs for some modes. */
-const special = {
+/** The programs of each optional mode. */
+const programsByMode = {
   reconnect: [reconnect],
-  elsewhere: [elsewhere],
+  failover: [failover],
   "lame duck": [refusedLogin, refusedSubjects, lameDuck],
 };
 
 /**
- * Runs the programs with a library against the server at url, or several with commas between them. What they observe
- * goes to observe, line by line. The mode "reconnect" runs the one that prints "subscribed", expects the server to end
- * and come back, and goes on. The mode "elsewhere" runs the one that needs two servers, of which the first one is full. The mode
- * "lame duck" runs those for a server that has a user "few", who may use the subject "few" only. The last one prints
- * "subscribed", and expects the server to become a lame duck, and another to take its place.
+ * Runs the programs with a library against url, which may be a comma-separated list. It calls observe
+ * with each line of output. The optional mode selects other programs:
+ *
+ * - "reconnect" prints "subscribed" and then expects the server to restart.
+ * - "failover" needs two servers, and the first must be full.
+ * - "lame duck" needs a user "few" that may use only the subject "few". It prints "subscribed", then
+ *   expects the server to enter lame duck mode and a new server to replace it.
  */
 export async function run(library, url, observe, mode) {
   nats = library;
   note = (...words) => observe(words.join(" "));
   const dial = url.startsWith("ws") ? nats.wsconnect : nats.connect;
-  connect = (options = {}) => dial({ servers: url.split(","), timeout: patience, ...options });
-  for (const program of special[mode] ?? programs) {
+  connect = (options = {}) => dial({ servers: url.split(","), timeout: timeoutMs, ...options });
+  for (const program of programsByMode[mode] ?? programs) {
     note(`# ${program.name}`);
     await program();
   }

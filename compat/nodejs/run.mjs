@@ -1,8 +1,8 @@
 // Runs programs.mjs under Node.js, and prints what they observe.
 //
-//   node run.mjs LIBRARY URL[,URL] [reconnect | elsewhere | "lame duck"]
+//   node run.mjs LIBRARY URL[,URL] [reconnect | failover | "lame duck"]
 //
-// LIBRARY is "nats", "@nats-io/transport-node", or "@nats-io/nats-core" with a URL of WebSocket.
+// LIBRARY is "nats", "@nats-io/transport-node", or "@nats-io/nats-core" with a WebSocket URL.
 
 import { run } from "./programs.mjs";
 

@@ -1,10 +1,10 @@
-// checked.c: publish/subscribe where every message is looked at.
+// checked.c: publish/subscribe runs that check every message.
 //
-// Two modes share it. "verify" sends as fast as the window allows, with the
-// writes cut at arbitrary bytes, and makes sure that every subscriber got
-// every message once and in each publisher's order. "paced" sends single
-// messages or small bursts at a fixed rate, checks the same, and measures the
-// time from just before the write to the arrival.
+// The verify mode sends as fast as the window allows and splits its writes at
+// random offsets. It checks that every subscriber receives every message once,
+// in each publisher's order. The paced mode sends single messages or small
+// bursts at a fixed rate. It makes the same checks and measures the latency
+// from just before the write to the arrival.
 #include "loadgen.h"
 
 #include <errno.h>
@@ -26,10 +26,10 @@ struct checked {
 	bool paced;
 	uint64_t start;
 	uint64_t sender_cpu, ticks, late;
-	uint32_t *next;     // [subscriber][publisher]: least sequence not yet got
-	uint64_t *got;      // per subscriber
+	uint32_t *next;     // [subscriber][publisher]: next expected sequence
+	uint64_t *got;      // messages received per subscriber
 	uint8_t **seen;     // queue group: [publisher] bit per sequence
-	uint32_t seen_max;  // bits that seen has room for
+	uint32_t seen_max;  // capacity of seen in bits
 	uint64_t delivered;
 	_Atomic uint64_t done;
 	_Atomic uint64_t total;
@@ -56,9 +56,9 @@ static void finish(struct checked *c, uint64_t sent)
 	atomic_store_explicit(&c->finished, true, memory_order_release);
 }
 
-// send_cut writes in pieces of arbitrary length, so that the server meets
-// lines and payloads cut everywhere.
-static void send_cut(int fd, const char *buf, size_t len, uint64_t *rnd)
+// send_split writes pieces of random length, so that the server sees lines and
+// payloads split at any offset.
+static void send_split(int fd, const char *buf, size_t len, uint64_t *rnd)
 {
 	while (len > 0) {
 		size_t n = next_random(rnd) % 4 == 0 ? next_random(rnd) % 200 + 1 : next_random(rnd) % BATCH + 1;
@@ -98,7 +98,7 @@ static void *verify_sender(void *arg)
 				len += render(c, buf + len, p, seq[p]++, &rnd);
 				sent++;
 			} while (len < want);
-			send_cut(o->pubs > 0 ? c->top.pub[p] : -1, buf, len, &rnd);
+			send_split(o->pubs > 0 ? c->top.pub[p] : -1, buf, len, &rnd);
 		}
 		if (sent == before)
 			sleep_us(50);
@@ -109,8 +109,8 @@ static void *verify_sender(void *arg)
 	return NULL;
 }
 
-// paced_sender keeps to absolute ticks: each tick, every publisher sends its
-// burst in one write. A late tick is followed by the missed ones at once.
+// paced_sender follows a fixed schedule. On each tick, every publisher sends
+// its burst in one write. After a delay it sends the missed ticks immediately.
 static void *paced_sender(void *arg)
 {
 	struct checked *c = arg;
@@ -174,14 +174,14 @@ static void arrived(struct conn *conn, const struct message *m, void *arg)
 
 	if (m->size != (size_t)o->size || !payload_check(m->payload, m->size, &stamp, &pub, &seq) || pub >= (unsigned)o->pubs ||
 	    seq >= c->seen_max)
-		fault("corrupt", "subscriber %d got a payload that nobody sent", conn->id);
+		fault("corrupt", "subscriber %d got a payload that was never sent", conn->id);
 	long s = subject_index(o, m->subject, m->subject_len);
 	if (s < 0 || (!o->random && s != (long)seq % o->subjects))
 		fault("corrupt", "subscriber %d got the wrong subject %.*s", conn->id, (int)m->subject_len, m->subject);
 	if ((size_t)sid_format(sid, o, conn->id, s) != m->sid_len || memcmp(sid, m->sid, m->sid_len) != 0)
 		fault("corrupt", "subscriber %d got sid %.*s instead of %s", conn->id, (int)m->sid_len, m->sid, sid);
 	if (m->reply != NULL)
-		fault("corrupt", "subscriber %d got a reply subject that nobody sent", conn->id);
+		fault("corrupt", "subscriber %d got a reply subject that was never sent", conn->id);
 	if (o->queue)
 		check_queue(c, conn->id, pub, seq);
 	else
@@ -192,8 +192,8 @@ static void arrived(struct conn *conn, const struct message *m, void *arg)
 		hist_add(&c->hist, now_ns() - stamp);
 }
 
-// least is how many messages all who should have them have.
-static uint64_t least(const struct checked *c)
+// fully_delivered counts the messages that have reached all their receivers.
+static uint64_t fully_delivered(const struct checked *c)
 {
 	if (c->o->queue)
 		return c->delivered;
@@ -209,7 +209,7 @@ static void receive(struct checked *c, struct conn *conns, int ep, uint64_t unti
 	struct epoll_event ev[256];
 	uint64_t last = now_ns(), before = 0;
 	for (;;) {
-		uint64_t done = least(c);
+		uint64_t done = fully_delivered(c);
 		atomic_store_explicit(&c->done, done, memory_order_release);
 		bool finished = atomic_load_explicit(&c->finished, memory_order_acquire);
 		if (until == 0 && finished && done >= atomic_load(&c->total))
@@ -222,8 +222,8 @@ static void receive(struct checked *c, struct conn *conns, int ep, uint64_t unti
 		if (c->delivered != before) {
 			before = c->delivered;
 			last = now_ns();
-		} else if ((double)(now_ns() - last) > c->o->patience * 1e9) {
-			fault("lost", "no message for %.0f s: %llu of %llu arrived", c->o->patience, (unsigned long long)done,
+		} else if ((double)(now_ns() - last) > c->o->timeout * 1e9) {
+			fault("lost", "no message for %.0f s: %llu of %llu arrived", c->o->timeout, (unsigned long long)done,
 			      (unsigned long long)atomic_load(&c->total));
 		}
 	}

@@ -1,13 +1,12 @@
-// flood.c: as many messages as the server takes, counted and not looked at.
+// flood.c: maximum throughput, with messages counted but not parsed.
 //
-// The sender writes lines that were rendered beforehand; the receiver lets
-// the kernel throw the bytes away (MSG_TRUNC) and counts them; with TLS it
-// counts what the headers of the records say. All messages
-// of a run are equally long, so bytes are messages. The server's PING adds 6
-// bytes per connection about two seconds after CONNECT and every two minutes
-// then; a message is longer than all PINGs of a run together, so dividing
-// each connection's bytes by the message length still counts exactly, and at
-// the end the remainder must be a small multiple of 6.
+// The sender writes prebuilt lines. The receiver counts bytes and lets the
+// kernel discard them (MSG_TRUNC). With TLS it adds up the lengths in the
+// record headers. All messages of a run have the same length, so the byte count
+// gives the message count. A server PING adds 6 bytes about two seconds after
+// CONNECT and then every two minutes. All PINGs of a run are shorter than one
+// message, so the division stays exact. The final remainder must be a small
+// multiple of 6.
 #include "loadgen.h"
 
 #include <errno.h>
@@ -21,9 +20,8 @@
 #define BATCH 65536
 #define PING_LEN 6
 #define MAX_PINGS 3
-// The window: how far publishing may run ahead of the slowest subscriber.
-// The total bounds the memory that a wide fan-out can occupy in the server
-// and the kernel.
+// WINDOW limits how far publishers may run ahead of the slowest subscriber.
+// WINDOW_TOTAL limits the server and kernel memory of a wide fan-out.
 #define WINDOW (4 << 20)
 #define WINDOW_TOTAL (256 << 20)
 
@@ -32,17 +30,17 @@ struct flood {
 	struct topology top;
 	size_t msg_len;    // one delivered MSG
 	size_t pub_len;    // one PUB
-	char *ring;        // rendered PUBs, repeated for ever
+	char *ring;        // prebuilt PUBs, sent in a loop
 	uint64_t ring_msgs;
 	uint64_t window;   // messages
 	uint64_t start;
 	uint64_t sender_cpu;
-	_Atomic uint64_t done; // messages that all who should have
+	_Atomic uint64_t done; // messages that have reached all their receivers
 	_Atomic uint64_t total; // messages sent, valid once finished is set
 	_Atomic bool finished;
 };
 
-// render fills the ring. Every publisher starts at another place of it.
+// render fills the ring. Each publisher starts at a different offset.
 static void render(struct flood *f)
 {
 	const struct options *o = f->o;
@@ -70,10 +68,10 @@ static void render(struct flood *f)
 
 struct publisher {
 	int fd;
-	uint64_t at, end; // bytes of the endless ring: written, committed
+	uint64_t at, end; // ring offsets: bytes written and bytes committed
 };
 
-// push writes what the publisher has committed; false when the socket is full.
+// push writes the committed bytes. It returns false if the socket is full.
 static bool push(struct flood *f, struct publisher *p)
 {
 	uint64_t ring = f->ring_msgs * f->pub_len;
@@ -107,19 +105,19 @@ static void *sender(void *arg)
 	}
 	uint64_t batch = BATCH / f->pub_len > 0 ? BATCH / f->pub_len : 1;
 	uint64_t sent = 0, stop = f->start + (uint64_t)(o->seconds * 1e9);
-	uint64_t most = o->count > 0 ? (uint64_t)o->count : UINT64_MAX;
+	uint64_t limit = o->count > 0 ? (uint64_t)o->count : UINT64_MAX;
 	for (bool open = true, busy = true; open || busy;) {
 		bool progress = false;
 		busy = false;
-		open = open && sent < most && (o->count > 0 || now_ns() < stop);
+		open = open && sent < limit && (o->count > 0 || now_ns() < stop);
 		for (int i = 0; i < o->pubs; i++) {
 			struct publisher *p = &pubs[i];
 			if (open && p->at == p->end) {
 				uint64_t n = atomic_load_explicit(&f->done, memory_order_acquire) + f->window - sent;
 				if (n > batch)
 					n = batch;
-				if (n > most - sent)
-					n = most - sent;
+				if (n > limit - sent)
+					n = limit - sent;
 				p->end += n * f->pub_len;
 				sent += n;
 			}
@@ -141,30 +139,30 @@ static void *sender(void *arg)
 struct receiver {
 	uint64_t *bytes; // per subscriber
 	uint64_t delivered; // messages, all subscribers together
-	uint64_t least;     // bytes of the slowest subscriber ...
-	int at_least;       // ... and how many stand there
+	uint64_t min_bytes; // bytes received by the slowest subscriber
+	int at_min;         // number of subscribers at min_bytes
 };
 
-// count adds n bytes to subscriber i and brings the progress of the slowest
-// up to date; it walks over all of them only when the last slowest one moved.
+// count adds n bytes to subscriber i and updates min_bytes. It scans all
+// subscribers only when the last one at the minimum advances.
 static void count(struct flood *f, struct receiver *r, int i, uint64_t n)
 {
 	uint64_t old = r->bytes[i];
 	r->bytes[i] += n;
 	r->delivered += r->bytes[i] / f->msg_len - old / f->msg_len;
-	if (f->o->queue || old != r->least || --r->at_least > 0)
+	if (f->o->queue || old != r->min_bytes || --r->at_min > 0)
 		return;
-	r->least = UINT64_MAX;
+	r->min_bytes = UINT64_MAX;
 	for (int k = 0; k < f->o->subs; k++) {
-		if (r->bytes[k] < r->least) {
-			r->least = r->bytes[k];
-			r->at_least = 0;
+		if (r->bytes[k] < r->min_bytes) {
+			r->min_bytes = r->bytes[k];
+			r->at_min = 0;
 		}
-		r->at_least += r->bytes[k] == r->least;
+		r->at_min += r->bytes[k] == r->min_bytes;
 	}
 }
 
-// collect reads what is there once; it returns the number of bytes.
+// collect reads once from each ready socket and returns the number of bytes.
 static uint64_t collect(struct flood *f, struct receiver *r, int ep, int timeout_ms)
 {
 	struct epoll_event ev[256];
@@ -183,7 +181,7 @@ static uint64_t collect(struct flood *f, struct receiver *r, int ep, int timeout
 		count(f, r, i, (uint64_t)got);
 		sum += (uint64_t)got;
 	}
-	uint64_t done = f->o->queue ? r->delivered : r->least / f->msg_len;
+	uint64_t done = f->o->queue ? r->delivered : r->min_bytes / f->msg_len;
 	atomic_store_explicit(&f->done, done, memory_order_release);
 	return sum;
 }
@@ -199,15 +197,15 @@ static void receive(struct flood *f, struct receiver *r, int ep)
 			return;
 		if (collect(f, r, ep, 10) > 0)
 			last = now_ns();
-		else if ((double)(now_ns() - last) > f->o->patience * 1e9)
-			fault("lost", "no message for %.0f s: %llu of %llu arrived", f->o->patience, (unsigned long long)done,
+		else if ((double)(now_ns() - last) > f->o->timeout * 1e9)
+			fault("lost", "no message for %.0f s: %llu of %llu arrived", f->o->timeout, (unsigned long long)done,
 			      (unsigned long long)atomic_load(&f->total));
 	}
 }
 
-// settle_accounts waits a moment for anything that should not come, then
-// checks every connection's bytes. It returns the number of PINGs.
-static uint64_t settle_accounts(struct flood *f, struct receiver *r, int ep)
+// check_totals waits briefly for duplicates, then checks the byte count of
+// every connection. It returns the number of PINGs.
+static uint64_t check_totals(struct flood *f, struct receiver *r, int ep)
 {
 	uint64_t end = now_ns() + 20000000, pings = 0, total = atomic_load(&f->total);
 	while (now_ns() < end)
@@ -242,9 +240,9 @@ void run_flood(const struct options *o)
 	size_t window = WINDOW_TOTAL / receivers < WINDOW ? (size_t)(WINDOW_TOTAL / receivers) : WINDOW;
 	f->window = window / f->msg_len > 0 ? window / f->msg_len : 1;
 	if (o->subs == 0)
-		f->window = UINT64_MAX / 2; // nobody to wait for
+		f->window = UINT64_MAX / 2; // no subscriber to wait for
 	r.bytes = must_alloc((size_t)o->subs + 1, sizeof *r.bytes);
-	r.at_least = o->subs;
+	r.at_min = o->subs;
 	int ep = poller(f->top.sub, o->subs);
 
 	usage_read(o, &res.from);
@@ -255,12 +253,12 @@ void run_flood(const struct options *o)
 	if (o->subs > 0) {
 		receive(f, &r, ep);
 	} else {
-		// Publish only: done when the server has answered behind the last one.
+		// Without subscribers, the run ends with a PONG after the last message.
 		pthread_join(t, NULL);
 		for (int i = 0; i < o->pubs; i++)
 			send_all(f->top.pub[i], "PING\r\n", 6);
 		for (int i = 0; i < o->pubs; i++)
-			await_pong(f->top.pub[i], o->patience);
+			await_pong(f->top.pub[i], o->timeout);
 	}
 	usage_read(o, &res.to);
 	res.receiver_cpu = thread_cpu_ns() - cpu;
@@ -269,7 +267,7 @@ void run_flood(const struct options *o)
 	res.sent = atomic_load(&f->total);
 	res.delivered = res.sent;
 	if (o->subs > 0) {
-		res.pings = settle_accounts(f, &r, ep);
+		res.pings = check_totals(f, &r, ep);
 		res.delivered = r.delivered;
 	}
 	res.sender_cpu = f->sender_cpu;

@@ -1,9 +1,8 @@
-// interest.c: waits until a server knows the subscribers of another one.
+// interest.c: waits for interest to propagate between servers.
 //
-// A SUB that has been answered is known to its own server; the others hear of
-// it a moment later, and what is published there before is rightly not
-// delivered. So a run over several servers begins with probes on the very
-// subject that it will use, until they arrive.
+// A confirmed SUB reaches the other servers a moment later. Until then they
+// correctly drop matching messages. A cluster run therefore first sends probes
+// on its subject until they arrive.
 #include "loadgen.h"
 
 #include <stdlib.h>
@@ -12,14 +11,14 @@
 #include <unistd.h>
 
 #define PROBE_PUB 0xffff
-#define PROBE_WAIT 20000000u      // ns until the next probe, doubled every time ...
-#define MAX_PROBE_WAIT 1000000000u // ... up to this
+#define PROBE_WAIT 20000000u      // initial probe interval in ns, doubled on each retry
+#define MAX_PROBE_WAIT 1000000000u // limit of the probe interval
 
 struct probes {
 	const char *subject;
 	uint32_t newest;
-	uint32_t *last; // per connection: the last probe that came
-	int have;       // connections that have the newest
+	uint32_t *last; // per connection: the last probe received
+	int have;       // connections that received the newest probe
 };
 
 static void got_probe(struct conn *c, const struct message *m, void *arg)
@@ -32,7 +31,7 @@ static void got_probe(struct conn *c, const struct message *m, void *arg)
 	if (m->subject_len != strlen(p->subject) || memcmp(m->subject, p->subject, m->subject_len) != 0)
 		fault("corrupt", "receiver %d got a message on %.*s before any was sent there", c->id, (int)m->subject_len, m->subject);
 	if (!payload_check(m->payload, m->size, &stamp, &pub, &seq) || pub != PROBE_PUB || seq > p->newest)
-		fault("corrupt", "receiver %d got a probe that nobody sent", c->id);
+		fault("corrupt", "receiver %d got a probe that was never sent", c->id);
 	if (seq <= p->last[c->id])
 		fault("duplicate", "receiver %d got probe %u after probe %u", c->id, seq, p->last[c->id]);
 	p->last[c->id] = seq;
@@ -56,10 +55,9 @@ static void collect(struct conn *conns, int ep, struct probes *p, int wait_ms)
 		conn_read(&conns[ev[k].data.u32], got_probe, p);
 }
 
-// await_interest returns when a publish through the server reaches all of the
-// given connections, or with any (a queue group) one of them. All probes take
-// the same way and cannot overtake each other: who has the newest has nothing
-// more to come.
+// await_interest waits until a message published on server reaches all the
+// given connections, or one of them if any is set (for a queue group). Probes
+// arrive in order, so none is in flight to a connection that has the newest.
 void await_interest(const struct options *o, int server, const char *subject, const int *fds, int n, bool any)
 {
 	if (o->servers == 1)
@@ -70,18 +68,17 @@ void await_interest(const struct options *o, int server, const char *subject, co
 	for (int i = 0; i < n; i++)
 		conn_init(&conns[i], fds[i], i, 4096);
 
-	uint64_t end = now_ns() + (uint64_t)(o->patience * 1e9), wait = PROBE_WAIT;
+	uint64_t end = now_ns() + (uint64_t)(o->timeout * 1e9), wait = PROBE_WAIT;
 	while (p.have < want) {
 		if (now_ns() > end)
-			fault("lost", "after %.0f s server %d reaches %d of the %d receivers of %s on other servers", o->patience, server, p.have, n, subject);
+			fault("lost", "after %.0f s server %d reaches %d of the %d receivers of %s on other servers", o->timeout, server, p.have, n, subject);
 		p.have = 0;
 		send_probe(fd, subject, ++p.newest);
 		for (uint64_t next = now_ns() + wait; p.have < want && now_ns() < next;)
 			collect(conns, ep, &p, 5);
 		wait = wait * 2 < MAX_PROBE_WAIT ? wait * 2 : MAX_PROBE_WAIT;
 	}
-	// The members of a queue group have different probes: an earlier one may
-	// still be on its way to another member.
+	// In a queue group, an earlier probe may still be in flight to another member.
 	for (uint64_t rest = now_ns() + PROBE_WAIT; any && p.newest > 1 && now_ns() < rest;)
 		collect(conns, ep, &p, 5);
 

@@ -1,8 +1,8 @@
-// loadgen.h: what the parts of the load generator share.
+// loadgen.h: declarations shared by the files of the load generator.
 //
-// loadgen talks the client protocol over raw TCP, measures one server in one
-// scenario and prints one JSON line. It is kept light on purpose: whatever it
-// spends is taken from the machine that the server under test runs on.
+// loadgen speaks the client protocol over raw TCP, runs one scenario and prints
+// one JSON line. It must use little CPU time, because it shares the machine
+// with the server under test. Start reading at main.c.
 #ifndef LOADGEN_H
 #define LOADGEN_H
 
@@ -13,14 +13,14 @@
 #include <stdio.h>
 #include <sys/types.h>
 
-// Exit codes, so that a script can tell a wrong call from a wrong server.
+// The exit codes distinguish a local error from a server fault.
 enum {
-	EXIT_USAGE = 2, // bad option, or something on this side failed
-	EXIT_FAULT = 3, // the server lost, doubled, reordered or changed something
+	EXIT_USAGE = 2, // invalid option or local failure
+	EXIT_FAULT = 3, // the server lost, duplicated, reordered or corrupted a message
 };
 
-// HEADER is the part of a checked payload that carries stamp, publisher,
-// check value and sequence number; a payload is never smaller.
+// HEADER is the size of a checked payload's timestamp, sequence number,
+// publisher and checksum. It is also the minimum payload size.
 #define HEADER 16
 
 #define MAX_SERVERS 16
@@ -28,14 +28,14 @@ enum {
 struct options {
 	const char *mode;
 	const char *host;
-	// The servers. With several, whoever publishes or asks connects to the
-	// first, and subscribers and responders in turn to the others.
+	// The servers' client ports. In a cluster, publishers and requesters use the
+	// first. Subscribers and responders are spread over the others.
 	int ports[MAX_SERVERS];
 	int servers;
 	pid_t pids[MAX_SERVERS]; // their processes, for CPU and memory
 	int npids;
-	// Part of all subjects when there are several servers, another in every
-	// run: interest of the last run may still be on its way out.
+	// tag makes the subjects of each cluster run unique, because the interest of
+	// the previous run may not be withdrawn yet.
 	char tag[16];
 
 	int pubs, subs;
@@ -43,12 +43,12 @@ struct options {
 	int subjects;   // how many different subjects are published to
 	bool random;    // subjects in random order rather than round robin
 	bool literal;   // one subscription per subject instead of one wildcard
-	bool diffsids;  // every subscriber has another sid, of the same width
+	bool diffsids;  // every subscriber has a different sid of the same width
 	bool queue;     // the subscribers are one queue group
-	long background; // subscriptions that never match, held meanwhile
+	long background; // extra subscriptions that never match
 
 	double seconds;
-	long count;  // end after so many published messages, 0 = by time
+	long count;  // messages to publish; 0 uses seconds instead
 	double rate; // messages (or requests) per second, 0 = as fast as possible
 	int burst;   // messages per publisher and tick in paced runs
 
@@ -57,8 +57,8 @@ struct options {
 	long n;        // connections (idle) or subscriptions (subs)
 	bool mix;      // subs: a tenth with *, a tenth with >
 	double settle; // seconds to wait before memory is read
-	bool tls;        // after INFO, as the server asks for it
-	double patience; // seconds without progress after which a message is lost
+	bool tls;        // start TLS after the INFO
+	double timeout;  // seconds without progress after which a message is lost
 };
 
 // ---- net.c: sockets and the handshake ----
@@ -70,19 +70,19 @@ void send_all(int fd, const void *buf, size_t len);
 void await_pong(int fd, double seconds);
 void subscribe(int fd, const char *subject, const char *queue, const char *sid);
 void sync_conn(int fd);
-void limit_files(void);
+void raise_file_limit(void);
 int poller(const int *fds, int n);
 extern const char connect_line[];
 
-// ---- secure.c: reading and writing, with TLS if the connection has it ----
+// ---- tls.c: reading and writing, with TLS if the connection has it ----
 
-// secure begins TLS on a connection whose INFO has not been read.
-void secure(int fd);
-// io_send and io_recv are send and recv. With TLS, io_send always waits, and
-// io_recv returns no more than one record.
+// start_tls reads the INFO and performs the TLS handshake.
+void start_tls(int fd);
+// io_send and io_recv wrap send and recv. With TLS, io_send always blocks, and
+// io_recv returns at most one record.
 ssize_t io_send(int fd, const void *buf, size_t len, int flags);
 ssize_t io_recv(int fd, void *buf, size_t len, int flags);
-// io_skip throws away what is there, and returns how much that was.
+// io_skip discards the available input and returns its length.
 ssize_t io_skip(int fd, size_t len);
 
 // ---- stats.c: clocks, server accounting, histogram, result line ----
@@ -93,9 +93,9 @@ void sleep_us(long us);
 
 struct usage {
 	uint64_t wall;     // ns
-	uint64_t cpu;      // ns of the whole process, threads that ended included
+	uint64_t cpu;      // CPU ns of the process, including exited threads
 	uint64_t ticks;    // the same from /proc/PID/stat, 10 ms steps, as a check
-	uint64_t threads;  // the same summed over the threads that live now
+	uint64_t threads;  // the same, summed over the live threads
 };
 // All of these are sums over the servers.
 void usage_read(const struct options *o, struct usage *u);
@@ -116,18 +116,18 @@ struct result {
 	const char *mode;
 	uint64_t sent, delivered;
 	uint64_t pings;           // server PINGs seen among the messages
-	struct usage from, to;    // around the measured time
+	struct usage from, to;    // before and after the measurement
 	uint64_t sender_cpu, receiver_cpu;
 	double late;              // paced: share of the ticks that began over 1 ms late
 	const struct hist *hist;  // NULL: no latencies
-	double bytes_each;        // memory modes: RSS growth per thing
+	double bytes_each;        // memory modes: RSS growth per connection or subscription
 	const struct options *o;
 };
 void result_print(const struct result *r);
 
-// fail reports a problem on this side, fault one of the server (kind is
-// "lost", "duplicate", "order", "corrupt", "closed" or "error"). Both print
-// the JSON line and end the process.
+// fail reports a local error. fault reports a server fault of kind "lost",
+// "duplicate", "order", "corrupt", "closed" or "error". Both print the JSON
+// line and exit.
 _Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 _Noreturn void fault(const char *kind, const char *format, ...) __attribute__((format(printf, 2, 3)));
 // fail_errno adds the text of errno.
@@ -135,14 +135,14 @@ _Noreturn void fail_errno(const char *what);
 
 void *must_alloc(size_t n, size_t size);
 
-// ---- parse.c: the receiving side that looks at every byte ----
+// ---- parse.c: the protocol parser ----
 
 struct message {
 	const char *subject;
 	size_t subject_len;
 	const char *sid;
 	size_t sid_len;
-	const char *reply; // NULL without
+	const char *reply; // NULL if there is no reply subject
 	size_t reply_len;
 	uint8_t *payload;
 	size_t size;
@@ -173,7 +173,7 @@ uint32_t next_random(uint64_t *state);
 void payload_fill(uint8_t *p, size_t size, uint64_t stamp, unsigned pub, uint32_t seq);
 bool payload_check(const uint8_t *p, size_t size, uint64_t *stamp, unsigned *pub, uint32_t *seq);
 
-// ---- interest.c: what one server knows of the subscribers of another ----
+// ---- interest.c: interest propagation between servers ----
 
 void await_interest(const struct options *o, int server, const char *subject, const int *fds, int n, bool any);
 

@@ -26,18 +26,18 @@ static const char usage[] =
 	"  --host ADDR --port N      the server (127.0.0.1); or N,N,... for several that\n"
 	"                            form a mesh: publishers and requesters connect to the\n"
 	"                            first, subscribers and responders to the others in turn\n"
-	"  --pid N                   its process, or theirs, for CPU and memory\n"
+	"  --pid N                   server process IDs, for CPU and memory\n"
 	"  --pubs N --subs N         publishers and subscribers (1, 1)\n"
 	"  --size N                  payload bytes (128)\n"
 	"  --subjects N [--random]   subjects published to, in turn or at random\n"
 	"  --literal                 a subscription per subject, not one wildcard\n"
-	"  --diffsids                another sid for every subscriber\n"
+	"  --diffsids                a different sid for every subscriber\n"
 	"  --queue                   the subscribers form one queue group\n"
 	"  --background N            N other subscriptions that never match\n"
 	"  --seconds S --count N     how long, or how many messages (1 s)\n"
 	"  --rate R --burst K        messages per second; K per tick and publisher\n"
 	"  --conns N --responders N  requesters (1) and responders (1)\n"
-	"  --n N --mix --settle S    memory modes: how many, wildcards, rest time\n"
+	"  --n N --mix --settle S    memory modes: count, wildcards, idle time\n"
 	"  --tls                     TLS 1.3\n"
 	"  --patience S              a message is lost after S seconds without any (5)\n";
 
@@ -74,7 +74,7 @@ static double number(const char *s, double min, double max)
 	return v;
 }
 
-// list reads numbers with commas between them; it returns how many.
+// list parses comma-separated numbers and returns their count.
 static int list(char *s, double min, double max, int *to)
 {
 	int n = 0;
@@ -112,7 +112,7 @@ static void parse(int argc, char **argv, struct options *o)
 		case MIX: o->mix = true; break;
 		case SETTLE: o->settle = number(optarg, 0, 60); break;
 		case TLS: o->tls = true; break;
-		case PATIENCE: o->patience = number(optarg, 0.1, 60); break;
+		case PATIENCE: o->timeout = number(optarg, 0.1, 60); break;
 		case HELP:
 		case 'h': fputs(usage, stdout); exit(0);
 		default: usage_error("unknown option");
@@ -131,16 +131,15 @@ int main(int argc, char **argv)
 {
 	struct options o = {
 		.host = "127.0.0.1", .pubs = 1, .subs = 1, .size = 128, .subjects = 1, .seconds = 1,
-		.burst = 1, .responders = 1, .conns = 1, .n = 1000, .settle = 5, .patience = 5,
+		.burst = 1, .responders = 1, .conns = 1, .n = 1000, .settle = 5, .timeout = 5,
 	};
 	parse(argc, argv, &o);
 	signal(SIGPIPE, SIG_IGN);
-	// Sleep as exactly as the kernel can, end with the program that started
-	// this one, and end in any case some time.
+	// Request precise sleeps, exit with the parent, and set a hard timeout.
 	prctl(PR_SET_TIMERSLACK, 1);
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	alarm((unsigned)o.seconds + 300);
-	limit_files();
+	raise_file_limit();
 
 	if (strcmp(o.mode, "flood") == 0)
 		run_flood(&o);

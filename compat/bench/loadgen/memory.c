@@ -1,4 +1,4 @@
-// memory.c: what an idle connection and a subscription cost in server memory.
+// memory.c: server memory per idle connection and per subscription.
 #include "loadgen.h"
 
 #include <stdlib.h>
@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #define SUBS_CONNS 10
-#define AT_ONCE 64
+#define CONNECT_BATCH 64
 
-// serve_pings reads all connections for some time and answers PINGs; with
-// pongs > 0 it returns as soon as so many PONGs have come in total.
+// serve_pings answers PINGs on all connections for the given time. If want is
+// positive, it returns as soon as *pongs reaches want.
 static void serve_pings(struct conn *conns, int ep, double seconds, uint64_t *pongs, uint64_t want)
 {
 	struct epoll_event ev[256];
@@ -21,7 +21,7 @@ static void serve_pings(struct conn *conns, int ep, double seconds, uint64_t *po
 		for (int k = 0; k < n; k++) {
 			struct conn *c = &conns[ev[k].data.u32];
 			uint64_t before = c->pongs;
-			conn_read(c, NULL, NULL); // no message can come: nobody publishes
+			conn_read(c, NULL, NULL); // this mode publishes no messages
 			*pongs += c->pongs - before;
 		}
 	}
@@ -29,8 +29,8 @@ static void serve_pings(struct conn *conns, int ep, double seconds, uint64_t *po
 		fault("lost", "%llu of %llu connections got their PONG", (unsigned long long)*pongs, (unsigned long long)want);
 }
 
-// run_idle opens n connections, each with CONNECT, one SUB and a PING, lets
-// them rest, and divides the growth of the server's memory by n.
+// run_idle opens n connections that each send CONNECT, SUB and PING. After an
+// idle period it divides the server's memory growth by n.
 void run_idle(const struct options *o)
 {
 	struct result res = {.mode = o->mode, .o = o};
@@ -38,8 +38,8 @@ void run_idle(const struct options *o)
 	uint64_t pongs = 0;
 	char line[512];
 
-	limit_files();
-	close(connect_client(o, 0)); // what the first connection alone costs is not counted
+	raise_file_limit();
+	close(connect_client(o, 0)); // exclude the one-time cost of the first connection
 	sleep_us(200000);
 	int ep = epoll_create1(EPOLL_CLOEXEC);
 	if (ep < 0)
@@ -54,7 +54,7 @@ void run_idle(const struct options *o)
 		struct epoll_event e = {.events = EPOLLIN, .data.u32 = (uint32_t)i};
 		if (epoll_ctl(ep, EPOLL_CTL_ADD, fd, &e) != 0)
 			fail_errno("epoll_ctl");
-		if (i % AT_ONCE == AT_ONCE - 1 || i == o->n - 1)
+		if (i % CONNECT_BATCH == CONNECT_BATCH - 1 || i == o->n - 1)
 			serve_pings(conns, ep, 30, &pongs, (uint64_t)i + 1);
 	}
 	usage_read(o, &res.to);

@@ -1,4 +1,4 @@
-// net.c: sockets, and the opening exchange of a client.
+// net.c: sockets and the client handshake.
 #include "loadgen.h"
 
 #include <arpa/inet.h>
@@ -11,15 +11,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-// What current client libraries ask for, so that the server takes the same
-// path as it does for them.
+// connect_line has the options of current client libraries, so that the server
+// uses the same code path.
 const char connect_line[] =
 	"CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":true,\"lang\":\"c\","
 	"\"version\":\"1.0.0\",\"protocol\":1,\"headers\":true,\"no_responders\":true,"
 	"\"name\":\"loadgen\"}\r\n";
 
-// dial opens one TCP connection with time limits on both directions, so that
-// a server that hangs ends the run instead of stopping it for ever.
+// dial opens a TCP connection with read and write timeouts, so that a hung
+// server fails the run instead of blocking it.
 int dial(const struct options *o, int server)
 {
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -83,7 +83,7 @@ void await_pong(int fd, double seconds)
 			if (strncmp(buf, "PING", 4) == 0)
 				send_all(fd, "PONG\r\n", 6);
 			if (strncmp(buf, "-ERR", 4) == 0)
-				fault("error", "the server said %.*s", (int)(nl - buf - 1), buf);
+				fault("error", "the server sent %.*s", (int)(nl - buf - 1), buf);
 			size_t line = (size_t)(nl - buf) + 1;
 			memmove(buf, nl + 1, len - line);
 			len -= line;
@@ -100,7 +100,7 @@ int connect_client(const struct options *o, int server)
 {
 	int fd = dial(o, server);
 	if (o->tls)
-		secure(fd);
+		start_tls(fd);
 	send_all(fd, connect_line, strlen(connect_line));
 	sync_conn(fd);
 	sync_conn(fd);
@@ -127,8 +127,8 @@ void subscribe(int fd, const char *subject, const char *queue, const char *sid)
 	send_all(fd, line, (size_t)n);
 }
 
-// limit_files raises the soft limit of open files to the hard one.
-void limit_files(void)
+// raise_file_limit raises the soft limit of open files to the hard one.
+void raise_file_limit(void)
 {
 	struct rlimit l;
 	if (getrlimit(RLIMIT_NOFILE, &l) == 0 && l.rlim_cur < l.rlim_max) {

@@ -1,8 +1,7 @@
-// parse.c: a connection whose every byte is looked at.
+// parse.c: parses and validates everything that a connection receives.
 //
-// The two things that a careless reader gets wrong are handled here once for
-// all modes: a message may be cut anywhere at the end of a read, and the
-// server's own PING may stand before, between or after messages.
+// The parser handles two cases for all modes: a read can end anywhere in a
+// message, and a server PING can arrive between any two messages.
 #include "loadgen.h"
 
 #include <errno.h>
@@ -21,7 +20,7 @@ void conn_init(struct conn *c, int fd, int id, size_t cap)
 
 static bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-// split cuts a line at its blanks; it returns the number of fields, at most max.
+// split splits a line at spaces and returns the number of fields, at most max.
 static int split(const char *p, const char *end, const char **field, size_t *len, int max)
 {
 	int n = 0;
@@ -95,7 +94,7 @@ static size_t consume(struct conn *c, on_message f, void *arg)
 		} else if (memcmp(line, "PONG", 4) == 0) {
 			c->pongs++;
 		} else if (memcmp(line, "-ERR", 4) == 0) {
-			fault("error", "the server said %.*s", (int)(nl - 1 - line), line);
+			fault("error", "the server sent %.*s", (int)(nl - 1 - line), line);
 		} else if (memcmp(line, "INFO", 4) != 0 && memcmp(line, "+OK", 3) != 0) {
 			fault("corrupt", "connection %d: the server sent %.*s", c->id, (int)(nl - 1 - line > 60 ? 60 : nl - 1 - line), line);
 		}
@@ -104,8 +103,8 @@ static size_t consume(struct conn *c, on_message f, void *arg)
 	return at;
 }
 
-// conn_read makes one read without blocking and handles what is complete. It
-// returns false when nothing was there.
+// conn_read does one nonblocking read and handles the complete commands. It
+// returns false if no data was available.
 bool conn_read(struct conn *c, on_message f, void *arg)
 {
 	ssize_t n = io_recv(c->fd, c->buf + c->len, c->cap - c->len, MSG_DONTWAIT);
@@ -132,8 +131,8 @@ static void unexpected(struct conn *c, const struct message *m, void *arg)
 	fault("duplicate", "connection %d got a message that it did not ask for: %.*s", c->id, (int)m->subject_len, m->subject);
 }
 
-// conn_drain_pings answers the PINGs that wait on a connection which must not
-// get any message.
+// conn_drain_pings answers the pending PINGs of a connection. Any message is a
+// fault.
 void conn_drain_pings(struct conn *c)
 {
 	while (conn_read(c, unexpected, NULL))

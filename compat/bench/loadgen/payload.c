@@ -1,6 +1,6 @@
-// payload.c: payloads that show whether they were lost, doubled, reordered or
-// changed. Layout: stamp (8 bytes), sequence (4), publisher (2), check (2),
-// then bytes that follow from the sequence.
+// payload.c: payloads that reveal loss, duplication, reordering and corruption.
+// The layout is timestamp (8 bytes), sequence (4), publisher (2), checksum (2),
+// then filler derived from the sequence.
 #include "loadgen.h"
 
 #include <string.h>
@@ -33,7 +33,7 @@ void payload_fill(uint8_t *p, size_t size, uint64_t stamp, unsigned pub, uint32_
 	memcpy(p, &stamp, 8);
 	memcpy(p + 8, &seq, 4);
 	memcpy(p + 12, &b, 2);
-	// The filling holds every byte value, line ends included.
+	// The filler can contain any byte value, including CR and LF.
 	uint64_t v = mix(seq, pub);
 	for (size_t i = HEADER; i < size; i += 8) {
 		v = v * 6364136223846793005u + 1442695040888963407u;

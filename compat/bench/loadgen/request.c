@@ -1,10 +1,10 @@
 // request.c: request and reply.
 //
-// Closed loop: every requester has one request in flight. Open loop: requests
-// leave at a fixed rate whether or not earlier ones were answered, and their
-// latency counts from the moment at which they were due, so that a server
-// that stalls cannot hide it by being asked less. Requesters and responders
-// (a queue group) live in one thread; every reply is checked.
+// In a closed loop, every requester has one request in flight. In an open loop,
+// requests are sent at a fixed rate without waiting for replies. Their latency
+// counts from the scheduled time, so a stall cannot hide by delaying requests.
+// Requesters and responders (a queue group) share one thread. Every reply is
+// checked.
 #include "loadgen.h"
 
 #include <stdlib.h>
@@ -27,7 +27,7 @@ struct request {
 	double interval;      // open loop: ns between requests
 	uint32_t sent;
 	uint64_t replies;
-	char *out;            // a responder's answers to one read
+	char *out;            // buffered replies to the requests of one read
 	size_t out_len, out_cap;
 	struct hist hist;
 };
@@ -94,7 +94,7 @@ static void got_reply(struct conn *c, const struct message *m, void *arg)
 	next_closed(r, c->id, now_ns());
 }
 
-// got_request adds the answer to those of the same read.
+// got_request appends the reply to the output buffer.
 static void got_request(struct conn *c, const struct message *m, void *arg)
 {
 	struct request *r = arg;
@@ -125,8 +125,8 @@ static void serve(struct request *r, int i)
 	}
 }
 
-// send_due sends the requests of the open loop whose time has come; a few at
-// a time, so that replies are read in between.
+// send_due sends the open-loop requests that are due. It limits the batch, so
+// that replies are read in between.
 static void send_due(struct request *r)
 {
 	for (int k = 0; k < MAX_SENT_PER_WAKEUP; k++) {
@@ -172,8 +172,8 @@ static void loop(struct request *r, int ep)
 		if (r->replies != before) {
 			before = r->replies;
 			last = now_ns();
-		} else if ((double)(now_ns() - last) > r->o->patience * 1e9) {
-			fault("lost", "no reply for %.0f s: %llu of %u requests answered", r->o->patience, (unsigned long long)r->replies, r->sent);
+		} else if ((double)(now_ns() - last) > r->o->timeout * 1e9) {
+			fault("lost", "no reply for %.0f s: %llu of %u requests answered", r->o->timeout, (unsigned long long)r->replies, r->sent);
 		}
 	}
 	if (timer >= 0)
@@ -235,7 +235,7 @@ void run_request(const struct options *o)
 	loop(r, ep);
 	usage_read(o, &res.to);
 	res.receiver_cpu = thread_cpu_ns() - cpu;
-	// Nothing more may come: a second reply is found by got_reply.
+	// Wait briefly, so that got_reply can detect a late duplicate.
 	struct epoll_event ev;
 	for (uint64_t end = now_ns() + 20000000; now_ns() < end;)
 		if (epoll_wait(ep, &ev, 1, 5) == 1)

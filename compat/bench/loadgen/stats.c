@@ -62,7 +62,7 @@ static uint64_t ticks_cpu(pid_t pid)
 		return 0;
 	unsigned long long user = 0, sys = 0;
 	if (fgets(line, sizeof line, f) != NULL) {
-		// The name in parentheses may hold blanks: count from its end.
+		// The name in parentheses may contain spaces, so count fields after it.
 		char *p = strrchr(line, ')');
 		if (p != NULL)
 			sscanf(p + 1, " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu", &user, &sys);
@@ -71,10 +71,9 @@ static uint64_t ticks_cpu(pid_t pid)
 	return (user + sys) * (1000000000u / (uint64_t)sysconf(_SC_CLK_TCK));
 }
 
-// usage_read takes the servers' CPU time. The CPU clock of a process counts
-// the same nanoseconds as its threads' schedstat, but includes threads that
-// ended and what running threads used since the last tick; so it is the one
-// that is right, and the other two are kept to check it.
+// usage_read reads the servers' CPU time. The process CPU clock is the most
+// accurate source: unlike schedstat, it includes exited threads and the time
+// since the last tick. The other two sources serve as a cross-check.
 void usage_read(const struct options *o, struct usage *u)
 {
 	memset(u, 0, sizeof *u);
@@ -108,8 +107,8 @@ static long proc_kb(pid_t pid, const char *file, const char *field)
 	return kb;
 }
 
-// rss_kb counts page by page where the kernel offers it: the plain counter
-// is kept per processor and may be some pages behind.
+// rss_kb prefers the exact count in smaps_rollup. VmRSS is kept per CPU and can
+// lag by a few pages.
 long rss_kb(const struct options *o)
 {
 	long sum = 0;
@@ -160,7 +159,7 @@ uint64_t hist_quantile(const struct hist *h, double q)
 	return 0;
 }
 
-// result_print writes the one line that a successful run has on stdout.
+// result_print prints the JSON line of a successful run.
 void result_print(const struct result *r)
 {
 	double wall = (double)(r->to.wall - r->from.wall) / 1e9;

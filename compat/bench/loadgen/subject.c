@@ -13,10 +13,9 @@ uint32_t next_random(uint64_t *state)
 
 static int region(long i) { return (int)(i * 7 % 1000); }
 
-// Subjects beside background subscriptions look like those (see
-// load_subscriptions) and share their first tokens, but use device numbers
-// above all of theirs and another last token: the index has to look, and
-// none of the background may match.
+// With background subscriptions (see load_subscriptions), the published
+// subjects share their first tokens but have higher device numbers and a
+// different last token. The index must search them, but none matches.
 #define LIVE_BASE 9000000
 
 int subject_format(char *to, const struct options *o, long i)

@@ -78,8 +78,8 @@ void topology_open(struct topology *t, const struct options *o)
 		t->pub[i] = connect_client(o, 0);
 }
 
-// topology_check_idle looks at the connections that must have got nothing
-// but PINGs.
+// topology_check_idle checks that publishers and background connections
+// received only PINGs.
 void topology_check_idle(struct topology *t, const struct options *o)
 {
 	for (int i = 0; i < t->nbackground + o->pubs; i++) {

@@ -1,7 +1,7 @@
-// secure.c: reading and writing, with TLS if the connection has it.
+// tls.c: reading and writing, with TLS if the connection has it.
 //
-// The rows with TLS need OpenSSL, so all that belongs to it is built only for
-// them. Certificates are not verified: that would be the same work for every
+// The TLS code needs OpenSSL, so it is compiled only for the TLS rows.
+// Certificates are not verified, because that work is the same for every
 // server.
 #include "loadgen.h"
 
@@ -13,23 +13,23 @@
 #ifdef WITH_TLS
 #include <openssl/ssl.h>
 
-// A record of TLS 1.3 has a header, and behind the bytes a type and a tag.
+// A TLS 1.3 record has a header before the data, and a type and tag after it.
 #define RECORD_HEADER 5
 #define RECORD_TAIL 17
-#define MOST_FDS 65536
+#define MAX_FDS 65536
 
-static SSL *sessions[MOST_FDS];
+static SSL *sessions[MAX_FDS];
 
 struct skipper {
 	uint8_t header[RECORD_HEADER];
-	size_t have; // of the header
-	size_t left; // of the body
+	size_t have; // header bytes received
+	size_t left; // body bytes remaining
 };
-static struct skipper skippers[MOST_FDS];
+static struct skipper skippers[MAX_FDS];
 
-static SSL *session(int fd) { return fd < MOST_FDS ? sessions[fd] : NULL; }
+static SSL *session(int fd) { return fd < MAX_FDS ? sessions[fd] : NULL; }
 
-// read_info reads the line that comes before the handshake, and nothing behind it.
+// read_info reads exactly the INFO line that precedes the handshake.
 static void read_info(int fd)
 {
 	for (char c = 0; c != '\n';)
@@ -37,7 +37,7 @@ static void read_info(int fd)
 			fault("closed", "no INFO before the handshake");
 }
 
-void secure(int fd)
+void start_tls(int fd)
 {
 	static SSL_CTX *context;
 	if (context == NULL) {
@@ -48,7 +48,7 @@ void secure(int fd)
 	}
 	read_info(fd);
 	SSL *s = SSL_new(context);
-	if (s == NULL || fd >= MOST_FDS || !SSL_set_fd(s, fd))
+	if (s == NULL || fd >= MAX_FDS || !SSL_set_fd(s, fd))
 		fail("OpenSSL cannot make a session");
 	if (SSL_connect(s) != 1)
 		fault("error", "the TLS handshake failed");
@@ -56,13 +56,13 @@ void secure(int fd)
 	memset(&skippers[fd], 0, sizeof skippers[fd]);
 }
 
-// outcome turns a result of OpenSSL into one of the socket calls.
-static ssize_t outcome(SSL *s, int n)
+// socket_result converts an OpenSSL result to the convention of send and recv.
+static ssize_t socket_result(SSL *s, int n)
 {
 	if (n > 0)
 		return n;
 	switch (SSL_get_error(s, n)) {
-	case SSL_ERROR_WANT_READ: // a record without bytes for us, or the time limit
+	case SSL_ERROR_WANT_READ: // a record without application data, or a timeout
 	case SSL_ERROR_WANT_WRITE:
 		errno = EAGAIN;
 		return -1;
@@ -81,7 +81,7 @@ ssize_t io_send(int fd, const void *buf, size_t len, int flags)
 	if (s == NULL)
 		return send(fd, buf, len, flags);
 	errno = 0;
-	return outcome(s, SSL_write(s, buf, (int)len)); // waits, whatever flags say
+	return socket_result(s, SSL_write(s, buf, (int)len)); // blocks regardless of flags
 }
 
 ssize_t io_recv(int fd, void *buf, size_t len, int flags)
@@ -90,7 +90,7 @@ ssize_t io_recv(int fd, void *buf, size_t len, int flags)
 	if (s == NULL)
 		return recv(fd, buf, len, flags);
 	if ((flags & MSG_DONTWAIT) && !SSL_pending(s)) {
-		// Servers write whole records, so what has begun does not let us wait for long.
+		// Servers write whole records, so a partial record blocks only briefly.
 		struct pollfd p = {.fd = fd, .events = POLLIN};
 		if (poll(&p, 1, 0) == 0) {
 			errno = EAGAIN;
@@ -98,11 +98,11 @@ ssize_t io_recv(int fd, void *buf, size_t len, int flags)
 		}
 	}
 	errno = 0;
-	return outcome(s, SSL_read(s, buf, (int)len));
+	return socket_result(s, SSL_read(s, buf, (int)len));
 }
 
-// skip_records counts the bytes in records without decrypting them: as many
-// as the headers say.
+// skip_records adds up the data lengths in the record headers without
+// decrypting the records.
 static ssize_t skip_records(int fd)
 {
 	static _Thread_local uint8_t buf[1 << 18];
@@ -144,7 +144,7 @@ ssize_t io_skip(int fd, size_t len)
 
 #else
 
-void secure(int fd)
+void start_tls(int fd)
 {
 	(void)fd;
 	fail("built without TLS");
