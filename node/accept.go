@@ -169,7 +169,7 @@ func (n *Node) acceptRoutes(ctx context.Context) {
 			n.relieveShortage()
 			n.clients.makeRoom()
 		}
-		r.newcomer = n.strangers.enter(r.addr(), r.giveWay)
+		r.newcomer = n.strangers.Enter(r.addr(), r.giveWay)
 		r.begin()
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"shoal/node/auth"
 	"shoal/subjects"
+	"shoal/throttle"
 	"shoal/wire"
 )
 
@@ -48,8 +49,8 @@ type client struct {
 	// informed says that the first PONG was sent, after which the client expects INFO at any time.
 	informed atomic.Bool
 
-	newcomer *newcomer // its place as long as it has not logged in
-	loggedIn bool      // it has, or need not, and has sent something
+	newcomer *throttle.Ticket // its place as long as it has not logged in
+	loggedIn bool             // it has, or need not, and has sent something
 
 	ping     alarm
 	login    alarm // ends a client that does not authenticate in time

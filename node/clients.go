@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"shoal/throttle"
 	"shoal/wire"
 )
 
@@ -17,7 +18,7 @@ type clients struct {
 	mu        sync.Mutex // guards the rest, and newcomer and loggedIn of each client
 	max       int
 	byID      map[uint64]*client
-	newcomers newcomers          // those that have not logged in yet
+	newcomers throttle.Lobby     // those that have not logged in yet
 	loggedIn  int                // how many have
 	closed    *ending            // why nobody may connect any more
 	held      *ending            // why nobody may connect for the time being
@@ -43,17 +44,17 @@ func (t *clients) add(c *client) *ending {
 	if t.held != nil {
 		return t.held
 	}
-	c.newcomer = t.newcomers.add(c.addr(), func() { c.end(tooManyClients) })
+	c.newcomer = t.newcomers.Add(c.addr(), func() { c.end(tooManyClients) })
 	room := t.max - t.loggedIn
 	if c.node.short.Load() {
 		room = min(room, 0)
 	}
-	switch surplus := t.newcomers.shed(room); surplus {
+	switch surplus := t.newcomers.Shed(room); surplus {
 	case nil:
 	case c.newcomer:
 		return tooManyClients
 	default:
-		surplus.end()
+		surplus.Evict()
 	}
 	t.byID[c.id] = c
 	// Under the lock, so that a node that has refused everybody waits for all who came before.
@@ -68,8 +69,8 @@ var tooManyClients = &ending{reason: reasonMaxConnections, text: wire.TextMaxCon
 func (t *clients) relocate(c *client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c.newcomer.leave() {
-		c.newcomer = t.newcomers.add(c.addr(), c.newcomer.end)
+	if c.newcomer.Leave() {
+		c.newcomer = t.newcomers.Add(c.addr(), c.newcomer.Evict)
 	}
 }
 
@@ -81,7 +82,7 @@ func (t *clients) confirm(c *client) bool {
 	if t.byID[c.id] != c {
 		return true
 	}
-	if !c.loggedIn && c.newcomer.leave() {
+	if !c.loggedIn && c.newcomer.Leave() {
 		c.loggedIn = true
 		t.loggedIn++
 	}
@@ -94,8 +95,8 @@ func (t *clients) limit(most int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.max = most
-	for c := t.newcomers.shed(most - t.loggedIn); c != nil; c = t.newcomers.shed(most - t.loggedIn) {
-		c.end()
+	for c := t.newcomers.Shed(most - t.loggedIn); c != nil; c = t.newcomers.Shed(most - t.loggedIn) {
+		c.Evict()
 	}
 	if t.loggedIn <= most {
 		return
@@ -108,8 +109,8 @@ func (t *clients) limit(most int) {
 
 // makeRoom ends a client that has not logged in yet, as somebody else needs its descriptor.
 func (t *clients) makeRoom() {
-	if c := t.newcomers.shed(0); c != nil {
-		c.end()
+	if c := t.newcomers.Shed(0); c != nil {
+		c.Evict()
 	}
 }
 
@@ -135,7 +136,7 @@ func (t *clients) remove(c *client) {
 		if c.loggedIn {
 			t.loggedIn--
 		} else {
-			c.newcomer.leave()
+			c.newcomer.Leave()
 		}
 		t.past(c.home.Load()).count(&c.conn)
 		t.left.Add(1)

@@ -236,7 +236,7 @@ func (c *conn) logEnding(e *ending) {
 	if e.reason == reasonTLSHandshake && !c.isRoute && isProbe(e.err) {
 		level = slog.LevelDebug
 	}
-	if e == tooManyClients && !c.node.refusedLines.allow(time.Now(), e.text) {
+	if e == tooManyClients && !c.node.refusedLines.Allow(time.Now(), e.text) {
 		level = slog.LevelDebug // they come again and again
 	}
 	if r, ok := c.handler.(*route); ok {

@@ -172,7 +172,7 @@ func (c *conn) log(level slog.Level, msg string, attrs ...slog.Attr) {
 		return
 	}
 	if level >= slog.LevelWarn {
-		ok, suppressed := c.node.warnings.allow(time.Now(), maxWarnings)
+		ok, suppressed := c.node.warnings.Allow(time.Now(), maxWarnings)
 		if suppressed > 0 {
 			l.LogAttrs(ctx, slog.LevelWarn, "Warnings and errors of clients were not logged, there were too many",
 				slog.Int("number", suppressed))
@@ -183,3 +183,6 @@ func (c *conn) log(level slog.Level, msg string, attrs ...slog.Attr) {
 	}
 	l.LogAttrs(ctx, level, msg, append(attrs, slog.Any("conn", c))...)
 }
+
+// maxWarnings is the number of warnings and errors about connections that are logged in a second.
+const maxWarnings = 50

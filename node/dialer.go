@@ -218,7 +218,7 @@ func (n *Node) attemptFailed(t *target, err error, absent bool) {
 		}
 		ok, others := true, 0
 		if level == slog.LevelError {
-			ok, others = n.dialErrors.allow(time.Now(), maxDialErrors)
+			ok, others = n.dialErrors.Allow(time.Now(), maxDialErrors)
 		}
 		if others > 0 {
 			attrs = append(attrs, slog.Int("not_logged", others))

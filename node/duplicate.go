@@ -25,7 +25,7 @@ func (r *route) duplicateName(info *wire.ServerInfo) error {
 	n := r.node
 	host, port := routeAddressOf(info, r.ip())
 	err := fmt.Errorf("the server at %s has %w, %q", net.JoinHostPort(host, strconv.Itoa(port)), errSameName, n.name)
-	if n.Err() == nil && n.strangerLines.allow(time.Now(), err.Error()) {
+	if n.Err() == nil && n.strangerLines.Allow(time.Now(), err.Error()) {
 		n.log.Error("Refused a server: " + err.Error() + ". Give one of them another")
 	}
 	e := &ending{reason: reasonDuplicateName, text: "Duplicate server name " + strconv.Quote(n.name), err: err}

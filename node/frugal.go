@@ -91,10 +91,10 @@ func isExhausted(err error) bool {
 // relieveShortage is called when no descriptor is left. It says why clients are refused, and ends a connection that may never
 // become that of a client.
 func (n *Node) relieveShortage() {
-	if n.refusedLines.allow(time.Now(), "descriptors") {
+	if n.refusedLines.Allow(time.Now(), "descriptors") {
 		n.log.Error("No file descriptor is left for another connection, so clients are refused. Raise LimitNOFILE or ulimit -n")
 	}
-	if c := n.webRequests.shed(0); c != nil {
-		c.end()
+	if c := n.webRequests.Shed(0); c != nil {
+		c.Evict()
 	}
 }

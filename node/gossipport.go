@@ -50,7 +50,7 @@ func (r *route) handOver() {
 	nc := r.sock.stream()
 	r.node.alarms.cancel(&r.handshake)
 	r.node.routes.forget(r)
-	leave := func() { r.newcomer.leave() }
+	leave := func() { r.newcomer.Leave() }
 	r.node.members.stream(&prefixedConn{Conn: nc, r: io.MultiReader(bytes.NewReader(rest), nc), closed: leave}, leave)
 }
 

@@ -54,7 +54,7 @@ func (r *route) connect(w *work, op *wire.Op) error {
 func (r *route) trust(w *work) {
 	r.admitted = true
 	r.configure(&w.parser)
-	r.newcomer.leave()
+	r.newcomer.Leave()
 }
 
 // info carries out INFO: the first one introduces the other side, later ones are news of it or of

@@ -125,7 +125,7 @@ func (c *client) agree(t *TLSOptions) error {
 		}
 	}
 	if t.RateLimit > 0 {
-		ok, suppressed := c.node.handshakes.allow(time.Now(), c.addr(), t.RateLimit)
+		ok, suppressed := c.node.handshakes.Allow(time.Now(), c.addr(), t.RateLimit)
 		if suppressed > 0 {
 			c.node.log.Warn("Connections were refused because of connection_rate_limit", "number", suppressed)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/auth"
+	"shoal/throttle"
 )
 
 // Authenticator decides who may connect. It is called for every CONNECT, by many goroutines at
@@ -60,14 +61,14 @@ type Node struct {
 	clients  clients
 	alarms   *alarms
 
-	strangers     newcomers // connections to the cluster port that have proved nothing yet
-	webRequests   newcomers // connections to the WebSocket port that are not those of clients yet
-	strangerLines seldom    // what the log has of them
+	strangers     throttle.Lobby  // connections to the cluster port that have proved nothing yet
+	webRequests   throttle.Lobby  // connections to the WebSocket port that are not those of clients yet
+	strangerLines throttle.PerKey // what the log has of them
 
 	clientDoor, routeDoor door
-	short                 atomic.Bool  // no connection can be accepted without one of the spare descriptors
-	refusedLines          seldom       // what the log has of clients that are refused
-	lingering             atomic.Int64 // connections that were sent an error and are not closed yet
+	short                 atomic.Bool     // no connection can be accepted without one of the spare descriptors
+	refusedLines          throttle.PerKey // what the log has of clients that are refused
+	lingering             atomic.Int64    // connections that were sent an error and are not closed yet
 
 	cluster       clusterName
 	routeListener net.Listener // nil if the node is to stay alone
@@ -77,7 +78,7 @@ type Node struct {
 	routeRules    atomic.Pointer[auth.Rules] // of what peers tell each other, nil if that is everything
 	targets       targets
 	dialWake      chan struct{}
-	dialErrors    rateLimit // of what the log has of attempts to get a route
+	dialErrors    throttle.Rate // of what the log has of attempts to get a route
 	interest      interest
 	urls          urls
 	readiness     readiness
@@ -106,12 +107,12 @@ type Node struct {
 	firstPing, firstRoutePing time.Duration
 	quietRoute                time.Duration // how long nothing may come over a route to a server that does not gossip before it is pinged
 
-	warnings         rateLimit
-	handshakes       fairRate
+	warnings         throttle.Rate
+	handshakes       throttle.FairRate
 	slowConsumers    mishaps
 	staleConnections mishaps
 	panics           mishaps
-	panicLogs        rateLimit
+	panicLogs        throttle.Rate
 
 	hearUntil        atomic.Int64 // when clients are heard no more that go on to send, in Unix nanoseconds; 0 is no limit
 	closed           closedClients
@@ -176,7 +177,7 @@ func New(opts Options) (*Node, error) {
 	n.readiness.init(n)
 	n.members.node = n
 	n.peerLog.init(n)
-	n.strangers.max = min(maxStrangers, opts.share())
+	n.strangers.Max = min(maxStrangers, opts.share())
 	n.asks.init(n)
 	return n, nil
 }

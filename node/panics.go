@@ -81,7 +81,7 @@ func isContainedIn(function, file string) bool {
 func (c *conn) endByPanic(panicked any, stack []byte) error {
 	n := c.node
 	n.panics.count(c)
-	if ok, _ := n.panicLogs.allow(time.Now(), maxWarnings); ok {
+	if ok, _ := n.panicLogs.Allow(time.Now(), maxWarnings); ok {
 		n.log.Error("A fault in shoal ends a connection, please report it", slog.String("panic", fmt.Sprint(panicked)),
 			slog.String("stack", string(stack)), slog.Any("conn", c))
 	}

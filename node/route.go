@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shoal/throttle"
 	"shoal/wire"
 )
 
@@ -38,8 +39,8 @@ type route struct {
 	sole    bool     // no other server is behind the address that was dialled
 
 	// The rest, unless it says otherwise, belongs to the reader.
-	admitted    bool      // the other side may be a peer: what it has shown of itself is enough
-	newcomer    *newcomer // until then, if it has dialled
+	admitted    bool             // the other side may be a peer: what it has shown of itself is enough
+	newcomer    *throttle.Ticket // until then, if it has dialled
 	proof       challenge
 	slot        string   // of the connection among those to the peer
 	lastAccount *account // that an operation was about
@@ -116,7 +117,7 @@ const maxStrangers = 512
 // giveWay closes a connection to the cluster port that has proved nothing, since others need its place. It may
 // have become a stream of gossip meanwhile.
 func (r *route) giveWay() {
-	if r.node.strangerLines.allow(time.Now(), r.ip()) {
+	if r.node.strangerLines.Allow(time.Now(), r.ip()) {
 		r.log(slog.LevelWarn, "There are too many connections to the cluster port that do not say who they are, closing the oldest of this address")
 	}
 	r.cut(&ending{reason: reasonClientClosed})
@@ -131,7 +132,7 @@ func (r *route) levelOfEnd(level slog.Level, e *ending) slog.Level {
 		return max(level, slog.LevelInfo)
 	case r.attempt != nil:
 		return slog.LevelDebug // attemptFailed tells of it
-	case level > slog.LevelDebug && !r.node.strangerLines.allow(time.Now(), r.ip()+string(e.reason)):
+	case level > slog.LevelDebug && !r.node.strangerLines.Allow(time.Now(), r.ip()+string(e.reason)):
 		return slog.LevelDebug // whoever is refused comes again
 	}
 	return level
@@ -242,7 +243,7 @@ func (r *route) left(*ending, int) {
 	n.alarms.cancel(&r.handshake)
 	n.alarms.cancel(&r.probing.alarm)
 	n.alarms.cancel(&r.vigil.alarm)
-	r.newcomer.leave()
+	r.newcomer.Leave()
 	n.routes.remove(r)
 }
 

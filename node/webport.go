@@ -17,6 +17,7 @@ import (
 	"github.com/coder/websocket"
 
 	"shoal/node/auth"
+	"shoal/throttle"
 )
 
 const (
@@ -163,20 +164,20 @@ func (p *webPort) count(nc net.Conn, s http.ConnState) {
 func (p *webPort) expect(nc net.Conn) {
 	n := p.node
 	addr, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
-	p.requests.Store(nc, n.webRequests.add(addr.Addr(), func() { nc.Close() }))
+	p.requests.Store(nc, n.webRequests.Add(addr.Addr(), func() { nc.Close() }))
 	room := max(n.MaxClients()-n.clients.count(), n.options().share())
 	if n.short.Load() {
 		room = 1
 	}
-	if surplus := n.webRequests.shed(room); surplus != nil {
-		surplus.end()
+	if surplus := n.webRequests.Shed(room); surplus != nil {
+		surplus.Evict()
 	}
 }
 
 // leave is called when a connection has become that of a client, or has ended.
 func (p *webPort) leave(nc net.Conn) {
 	if c, ok := p.requests.LoadAndDelete(nc); ok {
-		c.(*newcomer).leave()
+		c.(*throttle.Ticket).Leave()
 	}
 }
 
@@ -230,7 +231,7 @@ func (p *webPort) refuse(w http.ResponseWriter, r *http.Request, status int, why
 func (p *webPort) log(r *http.Request, level slog.Level, why error) {
 	n := p.node
 	if level >= slog.LevelWarn {
-		if ok, _ := n.warnings.allow(time.Now(), maxWarnings); !ok {
+		if ok, _ := n.warnings.Allow(time.Now(), maxWarnings); !ok {
 			return
 		}
 	}

@@ -1,4 +1,4 @@
-package node
+package throttle
 
 import (
 	"net/netip"
@@ -16,11 +16,11 @@ func TestNewcomers(t *testing.T) {
 	}
 	type connection struct {
 		addr netip.Addr
-		*newcomer
+		*Ticket
 		ended bool
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		n := newcomers{max: rapid.IntRange(0, 8).Draw(t, "max")}
+		n := Lobby{Max: rapid.IntRange(0, 8).Draw(t, "max")}
 		var in []*connection // the oldest first
 		most := func() int {
 			count := make(map[netip.Addr]int)
@@ -39,18 +39,18 @@ func TestNewcomers(t *testing.T) {
 			"enter": func(t *rapid.T) {
 				c := &connection{addr: rapid.SampledFrom(addresses).Draw(t, "address")}
 				in = append(in, c)
-				c.newcomer = n.enter(c.addr, func() {
+				c.Ticket = n.Enter(c.addr, func() {
 					if c.ended {
 						t.Error("ended twice")
 					}
 					c.ended = true
 				})
-				if len(in) > n.max {
+				if len(in) > n.Max {
 					i := most()
 					if !in[i].ended {
 						t.Errorf("number %d does not give way", i)
 					}
-					if in[i].leave() {
+					if in[i].Leave() {
 						t.Error("who gave way is still there")
 					}
 					in = slices.Delete(in, i, i+1)
@@ -61,7 +61,7 @@ func TestNewcomers(t *testing.T) {
 					t.Skip("nobody is there")
 				}
 				i := rapid.IntRange(0, len(in)-1).Draw(t, "who")
-				if !in[i].leave() || in[i].leave() {
+				if !in[i].Leave() || in[i].Leave() {
 					t.Error("does not leave exactly once")
 				}
 				in = slices.Delete(in, i, i+1)
@@ -80,10 +80,10 @@ func TestNewcomers(t *testing.T) {
 
 // TestNewcomersOfOneNetwork has addresses of one IPv6 network count as one.
 func TestNewcomersOfOneNetwork(t *testing.T) {
-	n := newcomers{max: 2}
+	n := Lobby{Max: 2}
 	var ended []string
 	for _, addr := range strings.Fields("192.0.2.1 2001:db8::1 2001:db8::2") {
-		n.enter(netip.MustParseAddr(addr), func() { ended = append(ended, addr) })
+		n.Enter(netip.MustParseAddr(addr), func() { ended = append(ended, addr) })
 	}
 	if !slices.Equal(ended, []string{"2001:db8::1"}) {
 		t.Errorf("%v had to give way", ended)
@@ -91,9 +91,9 @@ func TestNewcomersOfOneNetwork(t *testing.T) {
 }
 
 func BenchmarkNewcomers(b *testing.B) {
-	n := newcomers{max: 1 << 16}
+	n := Lobby{Max: 1 << 16}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		n.enter(netip.AddrFrom4([4]byte{10, 0, byte(i >> 12), byte(i)}), func() {})
+		n.Enter(netip.AddrFrom4([4]byte{10, 0, byte(i >> 12), byte(i)}), func() {})
 	}
 }

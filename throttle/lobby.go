@@ -1,4 +1,4 @@
-package node
+package throttle
 
 import (
 	"container/heap"
@@ -9,10 +9,10 @@ import (
 	"shoal/node/auth"
 )
 
-// newcomers are connections that have not proved anything yet. When there are more than max, the address that
+// Lobby are connections that have not proved anything yet. When there are more than max, the address that
 // has most of them loses its oldest. So nobody keeps others out by opening connections and saying nothing.
-type newcomers struct {
-	max int
+type Lobby struct {
+	Max int
 
 	mu       sync.Mutex // guards the rest
 	sources  map[netip.Addr]*source
@@ -21,10 +21,10 @@ type newcomers struct {
 	sequence uint64 // number of the latest
 }
 
-// newcomer is one of them.
-type newcomer struct {
-	all    *newcomers
-	end    func()
+// Ticket is one of them.
+type Ticket struct {
+	all    *Lobby
+	Evict  func()
 	source *source
 	number uint64
 	place  *list.Element // in the list of its source, nil when it has left
@@ -37,18 +37,18 @@ type source struct {
 	index     int       // in crowded
 }
 
-// enter counts a connection from an address. end is called, once and with no lock held, if the connection has to
+// Enter counts a connection from an address. end is called, once and with no lock held, if the connection has to
 // give way to others. That may be before enter returns.
-func (n *newcomers) enter(addr netip.Addr, end func()) *newcomer {
-	c := n.add(addr, end)
-	if surplus := n.shed(n.max); surplus != nil {
-		surplus.end()
+func (n *Lobby) Enter(addr netip.Addr, end func()) *Ticket {
+	c := n.Add(addr, end)
+	if surplus := n.Shed(n.Max); surplus != nil {
+		surplus.Evict()
 	}
 	return c
 }
 
-// add counts a connection, and has nobody give way.
-func (n *newcomers) add(addr netip.Addr, end func()) *newcomer {
+// Add counts a connection, and has nobody give way.
+func (n *Lobby) Add(addr netip.Addr, end func()) *Ticket {
 	network := auth.Network(addr)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -61,7 +61,7 @@ func (n *newcomers) add(addr netip.Addr, end func()) *newcomer {
 		n.sources[network] = o
 	}
 	n.sequence++
-	c := &newcomer{all: n, end: end, source: o, number: n.sequence}
+	c := &Ticket{all: n, Evict: end, source: o, number: n.sequence}
 	c.place = o.newcomers.PushBack(c)
 	n.count++
 	if o.newcomers.Len() == 1 {
@@ -72,8 +72,8 @@ func (n *newcomers) add(addr netip.Addr, end func()) *newcomer {
 	return c
 }
 
-// shed takes out the newcomer that has to give way if there are more than max, and returns it, nil if there are not.
-func (n *newcomers) shed(max int) *newcomer {
+// Shed takes out the newcomer that has to give way if there are more than max, and returns it, nil if there are not.
+func (n *Lobby) Shed(max int) *Ticket {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.count == 0 || n.count <= max {
@@ -84,9 +84,9 @@ func (n *newcomers) shed(max int) *newcomer {
 	return c
 }
 
-// leave is called when the connection has proved who it is, or has ended. It reports whether it was still one
+// Leave is called when the connection has proved who it is, or has ended. It reports whether it was still one
 // of the newcomers: it may have had to give way, or have left before. A nil newcomer has never been one.
-func (c *newcomer) leave() bool {
+func (c *Ticket) Leave() bool {
 	if c == nil {
 		return false
 	}
@@ -100,7 +100,7 @@ func (c *newcomer) leave() bool {
 }
 
 // remove takes out a newcomer that is there. The caller holds mu.
-func (n *newcomers) remove(c *newcomer) {
+func (n *Lobby) remove(c *Ticket) {
 	o := c.source
 	o.newcomers.Remove(c.place)
 	c.place = nil
@@ -113,7 +113,7 @@ func (n *newcomers) remove(c *newcomer) {
 	delete(n.sources, o.network)
 }
 
-func (o *source) oldest() *newcomer { return o.newcomers.Front().Value.(*newcomer) }
+func (o *source) oldest() *Ticket { return o.newcomers.Front().Value.(*Ticket) }
 
 // sources implement [heap.Interface]. Of those with equally many newcomers the one comes first that has the oldest.
 type sources []*source

@@ -1,4 +1,4 @@
-package node
+package throttle
 
 import (
 	"net/netip"
@@ -19,13 +19,13 @@ func TestFairRate(t *testing.T) {
 		{"the second is full", []int{900, 40, 30, 20, 10, 10}, []int{100, 40, 30, 20, 10, 0}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var l fairRate
+			var l FairRate
 			total := 0
 			for second := range int64(10) {
 				for i, want := range tt.want {
 					got := 0
 					for range want {
-						if ok, _ := l.allow(time.Unix(second, 0), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), limit); ok {
+						if ok, _ := l.Allow(time.Unix(second, 0), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), limit); ok {
 							got++
 						}
 					}
@@ -46,17 +46,17 @@ func TestFairRate(t *testing.T) {
 
 // TestFairRateOfMany has as many addresses want one each as are allowed, and more.
 func TestFairRateOfMany(t *testing.T) {
-	var l fairRate
+	var l FairRate
 	got := 0
 	for i := range 250 {
-		if ok, _ := l.allow(time.Unix(1, 0), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 100); ok {
+		if ok, _ := l.Allow(time.Unix(1, 0), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 100); ok {
 			got++
 		}
 	}
 	if got != 100 {
 		t.Errorf("%d were allowed", got)
 	}
-	if ok, suppressed := l.allow(time.Unix(2, 0), netip.Addr{}, 100); !ok || suppressed != 150 {
+	if ok, suppressed := l.Allow(time.Unix(2, 0), netip.Addr{}, 100); !ok || suppressed != 150 {
 		t.Errorf("a second later: %v, %d suppressed", ok, suppressed)
 	}
 }

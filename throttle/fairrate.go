@@ -1,4 +1,4 @@
-package node
+package throttle
 
 import (
 	"net/netip"
@@ -8,9 +8,9 @@ import (
 	"shoal/node/auth"
 )
 
-// fairRate lets a number of things happen in a second. When one address has had more than its part of them, others
+// FairRate lets a number of things happen in a second. When one address has had more than its part of them, others
 // still get theirs, and what is too much then is taken off the next second. The zero value is ready to use.
-type fairRate struct {
+type FairRate struct {
 	mu         sync.Mutex // guards the rest
 	second     int64      // the current one
 	n          int        // what happened in it, with debt
@@ -21,9 +21,9 @@ type fairRate struct {
 	suppressed int // what was not allowed, and not yet reported
 }
 
-// allow reports whether an address is allowed one more if limit are in a second, and, at the first that is, how many
+// Allow reports whether an address is allowed one more if limit are in a second, and, at the first that is, how many
 // were not before.
-func (l *fairRate) allow(now time.Time, addr netip.Addr, limit int) (ok bool, suppressed int) {
+func (l *FairRate) Allow(now time.Time, addr netip.Addr, limit int) (ok bool, suppressed int) {
 	addr = auth.Network(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,7 +49,7 @@ func (l *fairRate) allow(now time.Time, addr netip.Addr, limit int) (ok bool, su
 }
 
 // begin begins another second. The caller holds the lock.
-func (l *fairRate) begin(second int64, limit int) {
+func (l *FairRate) begin(second int64, limit int) {
 	l.debt, l.before = max(0, l.n-limit), len(l.by)
 	if second != l.second+1 {
 		l.debt, l.before = 0, 0

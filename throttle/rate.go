@@ -1,23 +1,20 @@
-package node
+package throttle
 
 import (
 	"sync"
 	"time"
 )
 
-// maxWarnings is the number of warnings and errors about connections that are logged in a second.
-const maxWarnings = 50
-
-// rateLimit lets a number of things happen in a second. The zero value is ready to use.
-type rateLimit struct {
+// Rate lets a number of things happen in a second. The zero value is ready to use.
+type Rate struct {
 	mu         sync.Mutex // guards the rest
 	second     int64      // the current one
 	n          int        // what happened in it
 	suppressed int        // what was not allowed, and not yet reported
 }
 
-// allow reports whether one more is allowed if limit are in a second, and, at the first that is, how many were not before.
-func (l *rateLimit) allow(now time.Time, limit int) (ok bool, suppressed int) {
+// Allow reports whether one more is allowed if limit are in a second, and, at the first that is, how many were not before.
+func (l *Rate) Allow(now time.Time, limit int) (ok bool, suppressed int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if second := now.Unix(); second != l.second {
@@ -31,8 +28,8 @@ func (l *rateLimit) allow(now time.Time, limit int) (ok bool, suppressed int) {
 	return true, suppressed
 }
 
-// seldom lets one thing of a kind happen in a minute. The zero value is ready to use.
-type seldom struct {
+// PerKey lets one thing of a kind happen in a minute. The zero value is ready to use.
+type PerKey struct {
 	mu   sync.Mutex // guards last
 	last map[string]time.Time
 }
@@ -40,7 +37,7 @@ type seldom struct {
 // maxKinds bounds the kinds that are remembered. Past it, all are forgotten.
 const maxKinds = 1024
 
-func (s *seldom) allow(now time.Time, kind string) bool {
+func (s *PerKey) Allow(now time.Time, kind string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if last, ok := s.last[kind]; ok && now.Sub(last) < time.Minute {
