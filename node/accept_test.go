@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // TestAccepting looks at what the node says of a limit that is reached, and that clients leave.
@@ -31,7 +33,7 @@ func TestSentAway(t *testing.T) {
 		text    string
 	}{
 		"full":     {Options{MaxConnections: -1}, func(*Node) {}, "maximum connections exceeded"},
-		"draining": {Options{}, func(n *Node) { n.clients.hold(&ending{reason: reasonDraining, text: textDraining}) }, textDraining},
+		"draining": {Options{}, func(n *Node) { n.clients.hold(&transport.Ending{Reason: transport.ReasonDraining, Text: textDraining}) }, textDraining},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -2,15 +2,18 @@ package node
 
 import (
 	"context"
+	"net"
 	"strings"
 	"testing"
 	"time"
+
+	"shoal/node/transport"
 )
 
 func TestAlive(t *testing.T) {
 	n := startNode(t, Options{Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	dial(t, n, "PING\r\n")
-	eventually(t, "it is accepted", func() bool { return n.clients.count() == 1 && n.clientDoor.opened.Load() == 0 })
+	eventually(t, "it is accepted", func() bool { return n.clients.count() == 1 })
 	alive := func(within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
@@ -31,16 +34,28 @@ func TestAlive(t *testing.T) {
 		t.Errorf("a node that goes on: %v", err)
 	}
 
-	for _, d := range []*door{&n.clientDoor, &n.routeDoor} {
-		d.opened.Store(time.Now().Add(-2 * longVisit).UnixNano())
-		if err := alive(patience); err == nil || !strings.Contains(err.Error(), "keeps all others waiting") {
-			t.Errorf("a node that accepts nobody any more: %v", err)
+	for _, a := range []*transport.Acceptor{&n.clientDoor, &n.routeDoor} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
 		}
-		d.begin()
-		if err := alive(patience); err != nil {
-			t.Errorf("a node that is just accepting somebody: %v", err)
+		nc, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
 		}
-		d.end()
+		later := time.Now().Add(time.Hour)
+		eventually(t, "earlier greetings are over", func() bool { return n.checkAcceptors(later) == nil })
+		a.Run(t.Context(), l, n.log, "test", func(accepted net.Conn) {
+			if err := n.checkAcceptors(later); err == nil || !strings.Contains(err.Error(), "keeps all others waiting") {
+				t.Errorf("a node that accepts nobody any more: %v", err)
+			}
+			if err := alive(patience); err != nil {
+				t.Errorf("a node that is just accepting somebody: %v", err)
+			}
+			accepted.Close()
+			nc.Close()
+			l.Close()
+		})
 	}
 
 	if err := n.Shutdown(t.Context()); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/node/transport"
 )
 
 func TestAlone(t *testing.T) {
@@ -129,7 +130,7 @@ func TestAloneAfterGoodbyes(t *testing.T) {
 		n, last := nodes[1], nodes[0]
 		eventually(t, "they have met", func() bool { return n.peerLog.nameOf(last.ID()) != "" })
 		if !goodbye {
-			last.routes.cut(&ending{reason: reasonClientClosed})
+			last.routes.cut(&transport.Ending{Reason: transport.ReasonClientClosed})
 		} else if err := last.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}

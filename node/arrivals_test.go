@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // largeSize is the size of messages that need room for one MiB each.
@@ -13,7 +15,7 @@ const largeSize = 1_000_000
 // TestLargeMessagesTakeTurns has more clients send large messages than there is room for. All messages arrive.
 func TestLargeMessagesTakeTurns(t *testing.T) {
 	const publishers, messages, budget = 16, 4, 4 << 20
-	n := startNode(t, Options{PendingBudget: budget}, func(n *Node) { n.arrivals.pause = patience })
+	n := startTuned(t, Options{PendingBudget: budget}, tuning{maxPause: patience})
 	payload := strings.Repeat("x", largeSize)
 	begin := fmt.Sprintf("PUB s %d\r\n%s", largeSize, payload[:largeSize/2])
 	var all []*peer
@@ -57,7 +59,7 @@ func TestLargeMessagesTakeTurns(t *testing.T) {
 // until somebody else needs it.
 func TestIncompleteMessagesGiveWay(t *testing.T) {
 	const silent = 2
-	n := startNode(t, Options{PendingBudget: 2 * silent << 20}, func(n *Node) { n.arrivals.pause = 50 * time.Millisecond })
+	n := startTuned(t, Options{PendingBudget: 2 * silent << 20}, tuning{maxPause: 50 * time.Millisecond})
 	message := fmt.Sprintf("PUB s %d\r\n%s\r\n", largeSize, strings.Repeat("x", largeSize))
 	for range silent {
 		dial(t, n, quiet+message[:largeSize])
@@ -73,7 +75,7 @@ func TestIncompleteMessagesGiveWay(t *testing.T) {
 	eventually(t, "those who were silent are gone", func() bool { return n.Stats().Connections == 2 })
 	gone, _ := n.Connections(ConnectionQuery{State: ConnectionClosed})
 	for _, c := range gone {
-		if c.Reason != string(reasonSlowPublisher) {
+		if c.Reason != string(transport.ReasonSlowPublisher) {
 			t.Errorf("a client was closed because of %q", c.Reason)
 		}
 	}

@@ -159,7 +159,7 @@ func (a *asks) send(ctx context.Context, id, name string, body []byte) (answer, 
 	text, err := json.Marshal(q)
 	if err == nil {
 		a.waiting[q.Number] = w
-		r.sendLine(askLine(id, name, askPrefix+a.node.id+"."+askReply+"."+strconv.FormatUint(q.Number, 10), text))
+		r.SendLine(askLine(id, name, askPrefix+a.node.id+"."+askReply+"."+strconv.FormatUint(q.Number, 10), text))
 	}
 	a.mu.Unlock()
 	if err != nil {
@@ -232,7 +232,7 @@ func (r *route) asked(op *wire.Op) {
 		if err != nil || len(text) > longestAnswer {
 			text = []byte(`{"error":"the answer is too long"}`)
 		}
-		r.sendLine(askLine(r.peer().ID, askReply+"."+number, "", text))
+		r.SendLine(askLine(r.peer().ID, askReply+"."+number, "", text))
 	}
 	v, known := a.verbs[name]
 	switch {
@@ -244,7 +244,7 @@ func (r *route) asked(op *wire.Op) {
 		reply(answer{Error: "the question makes no sense"})
 	case v.changes && !r.proves(name, &q):
 		r.node.log.Warn("A server that has not proved to belong to the cluster was refused", "name", nameIn(r.peer()),
-			"asks", name, "addr", r.conn.remote)
+			"asks", name, "addr", r.RemoteAddr())
 		reply(answer{Error: "refused, the cluster's password does not prove that the question is genuine"})
 	default:
 		a.work(v, nameIn(r.peer()), &q, reply)
@@ -266,7 +266,7 @@ func (a *asks) work(v verb, from string, q *question, reply func(answer)) {
 		ctx = context.Background()
 	}
 	// The caller is the reader of a route, so the group is not empty.
-	a.node.wg.Go(func() {
+	a.node.engine.Goroutines.Go(func() {
 		defer func() { <-a.slots }()
 		reply(a.find(ctx, v, from, q.Body))
 	})

@@ -231,7 +231,7 @@ func TestMalformedQuestions(t *testing.T) {
 		{askPrefix + "SOMEBODY.echo", re + "11", []byte(`{"number":11}`)},
 	} {
 		op := wire.Op{Verb: wire.RMsg, Account: []byte(SystemAccount), Subject: []byte(m.subject), Reply: []byte(m.reply), Payload: m.payload}
-		r.sendLine(op.Append(nil))
+		r.SendLine(op.Append(nil))
 	}
 	var got string
 	if err := a.ask(t.Context(), b.ID(), "echo", "still there", &got); err != nil || got != "n0: still there" {

@@ -1,5 +1,7 @@
 package node
 
+import "shoal/node/transport"
+
 // Limits of what one batch renders before it is flushed in between: in the buffer of one set of
 // receivers, in all together, as copies for receivers that are in several sets, as what may have to
 // be copied because receivers do not share it, and as holes. The first keeps a write efficient, the
@@ -19,10 +21,10 @@ type receiver struct {
 	alone receiverSet // the set of just this one
 	// batch is the number of the batch that last touched the receiver. The rest is about that one.
 	batch uint64
-	set   *receiverSet // the first set with messages for it
-	at    int          // its place in that set
-	own   *stream      // its bytes, if it is in several sets with messages
-	era   uint32       // from conn.visitors
+	set   *receiverSet      // the first set with messages for it
+	at    int               // its place in that set
+	own   *transport.Buffer // its bytes, if it is in several sets with messages
+	era   uint32            // from conn.visitors
 	// Scratch of cache.resolve: how many subscriptions came up in a round, and the place in a set.
 	round uint64
 	nth   int32
@@ -37,9 +39,10 @@ func newReceiver(c *conn) *receiver {
 
 // receiverSet is a set of receivers that get the same bytes, but for subscription IDs.
 type receiverSet struct {
-	receivers []*receiver
-	batch     uint64 // number of the batch that last touched the set
-	stream    stream
+	receivers           []*receiver
+	batch               uint64 // number of the batch that last touched the set
+	stream              transport.Buffer
+	firstHole, lastHole int // in batch.holes, as indexes from 1 on
 	// apart are the places of the receivers that also get messages as members of other sets in this
 	// batch. So that all their messages stay in order, they have streams of their own.
 	apart []int
@@ -47,7 +50,7 @@ type receiverSet struct {
 
 // batch renders the messages of one read into the streams of the receivers.
 type batch struct {
-	pool *bufferPool
+	pool *transport.Engine
 	self *receiver // the reader's own connection
 
 	n        uint64 // number of this batch, so that marks of earlier ones do not count
@@ -60,21 +63,16 @@ type batch struct {
 	rendered int             // bytes in all streams
 	private  int             // bytes with holes, times their receivers
 	full     bool            // it is time to flush
-	crowded  *conn           // the receiver with the most bytes waiting
-	waiting  int             // those bytes
 	routed   int             // bytes for peers
 	gaveUp   bool            // the reader's own client has given up subscriptions
 	changed  bool            // the interest that peers have to know has changed
-	spare    []*stream
-	isWide   bool // sendTo leaves the writing to wide
-
-	wide      wideFlush
-	gathering gathering
+	spare    []*transport.Buffer
+	sender   transport.Sender
 }
 
 func (b *batch) init(c *conn) {
-	b.pool = &c.node.buffers
-	b.self = newReceiver(c)
+	b.pool = c.node.engine
+	b.self, b.sender.From = newReceiver(c), &c.Conn
 	b.n = max(b.n, 1)
 }
 
@@ -95,7 +93,7 @@ func (b *batch) touch(set *receiverSet) {
 			continue
 		}
 		if r.own == nil {
-			if copied += len(r.set.stream.buf); copied > maxCopies {
+			if copied += len(r.set.stream.Data); copied > maxCopies {
 				b.flushPart() // afterwards there is nothing to copy
 			}
 			b.part(r)
@@ -107,8 +105,8 @@ func (b *batch) touch(set *receiverSet) {
 // part gives a receiver a stream of its own.
 func (b *batch) part(r *receiver) {
 	r.own = b.newStream()
-	r.own.copyFrom(b.pool, b.fill(r.set, r.at))
-	b.rendered += len(r.own.buf)
+	r.own.CopyFrom(b.pool, b.fill(r.set, r.at))
+	b.rendered += len(r.own.Data)
 	r.set.apart = append(r.set.apart, r.at)
 	b.owns = append(b.owns, r)
 }
@@ -128,7 +126,7 @@ func (b *batch) add(g *group, prefix, tail []byte, size int) {
 		b.addAlone(g, prefix, tail, size)
 		return
 	}
-	set.stream.add(b.pool, prefix, tail, size)
+	set.stream.AddMessage(b.pool, prefix, tail, size)
 	if len(g.sids) > 0 {
 		b.dig(g, len(tail))
 		b.private += n * len(set.receivers)
@@ -137,10 +135,10 @@ func (b *batch) add(g *group, prefix, tail []byte, size int) {
 	for _, i := range set.apart {
 		own := set.receivers[i].own
 		b.addFor(own, g, i, prefix, tail, size)
-		b.full = b.full || len(own.buf) >= maxStream
+		b.full = b.full || len(own.Data) >= maxStream
 	}
 	b.rendered += n * (1 + len(set.apart))
-	if len(set.stream.buf) >= maxStream || b.rendered >= maxBatch {
+	if len(set.stream.Data) >= maxStream || b.rendered >= maxBatch {
 		b.full = true
 	}
 }
@@ -151,19 +149,19 @@ func (b *batch) reply(line []byte) {
 	if set.batch != b.n {
 		b.touch(set)
 	}
-	set.stream.addLine(b.pool, line)
+	set.stream.AddLine(b.pool, line)
 	for range set.apart { // just the one
-		b.self.own.addLine(b.pool, line)
+		b.self.own.AddLine(b.pool, line)
 	}
 	b.rendered += len(line)
-	b.full = b.full || len(set.stream.buf) >= maxStream
+	b.full = b.full || len(set.stream.Data) >= maxStream
 }
 
-func (b *batch) newStream() *stream {
+func (b *batch) newStream() *transport.Buffer {
 	if n := len(b.spare); n > 0 {
 		s := b.spare[n-1]
 		b.spare = b.spare[:n-1]
 		return s
 	}
-	return new(stream)
+	return new(transport.Buffer)
 }

@@ -69,7 +69,7 @@ func (c *cache) worn() bool {
 	c.left = left
 	gone := 0
 	for of := range c.receivers {
-		if of.ending.Load() != nil {
+		if of.Ending() != nil {
 			gone++
 		}
 	}

@@ -1,5 +1,7 @@
 package node
 
+import "shoal/node/transport"
+
 // carriage says whose interest and messages a connection to a peer carries.
 type carriage struct {
 	account     string // the only account, which operations do not name; empty if there may be several
@@ -27,5 +29,5 @@ func (c carriage) dedicated() bool { return c.account != "" }
 type audience struct {
 	carriage
 	routes []*route
-	lines  stream
+	lines  transport.Buffer
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -76,7 +77,7 @@ func (r *route) challenge() string {
 // authenticate decides whether whoever has connected may become a peer. Its address pays for what is
 // refused, as that of a client does.
 func (r *route) authenticate(o *wire.ConnectOptions) error {
-	attempt := r.node.peerFailures.Attempt(r.ip(), auth.Credentials{User: o.User, Password: o.Pass})
+	attempt := r.node.peerFailures.Attempt(r.IP(), auth.Credentials{User: o.User, Password: o.Pass})
 	r.suspect = attempt.Suspect
 	cost := auth.Free
 	if o.ShoalProof == "" && r.node.options().Cluster.hashed() {
@@ -93,8 +94,8 @@ func (r *route) authenticate(o *wire.ConnectOptions) error {
 func (r *route) examine(o *wire.ConnectOptions) error {
 	own := &r.node.options().Cluster
 	p := &r.proof
-	byCertificate := own.TLS.decides()
-	if byCertificate && !own.recognize(r.certificate()) {
+	byCertificate := own.certificateDecides()
+	if byCertificate && !own.recognize(r.Certificate()) {
 		return errors.New("its certificate neither names the user of --cluster nor a host of routes or join, as far as these count here")
 	}
 	switch {
@@ -132,7 +133,7 @@ const dialledText = "dialled "
 // wayBinding returns what ties a proof to the address that the other side has dialled, or an error if that is none
 // of this node's: then somebody in between passes on what two servers prove to each other.
 func (r *route) wayBinding(dialled string) (string, error) {
-	if dialled != r.node.members.route && dialled != r.sock.nc.LocalAddr().String() {
+	if dialled != r.node.members.route && dialled != r.LocalAddr() {
 		return "", fmt.Errorf("it has dialled %s, which is no address of this server: somebody in between may want to read along; "+
 			"if that address is right, set --cluster_advertise to it", dialled)
 	}
@@ -141,10 +142,10 @@ func (r *route) wayBinding(dialled string) (string, error) {
 
 // refusedLogin is how a connection ends whose login is refused, which it is told after a while. While too many
 // wait to be looked at it is told nothing, or it might not come again.
-func refusedLogin(err error, hold time.Duration) *ending {
-	refused := &ending{reason: reasonAuthFailure, err: err, hold: hold}
+func refusedLogin(err error, hold time.Duration) *transport.Ending {
+	refused := &transport.Ending{Reason: transport.ReasonAuthFailure, Err: err, Delay: hold}
 	if !errors.Is(err, auth.ErrBusy) {
-		refused.text = wire.TextAuthorization
+		refused.Text = wire.TextAuthorization
 	}
 	return refused
 }
@@ -166,8 +167,8 @@ func (r *route) credentials(o *wire.ConnectOptions, info *wire.ServerInfo) error
 		return r.distrust(info, "has a certificate by which it would be refused here")
 	case !info.AuthRequired && own.wantsPassword() && (r.isShoal || !a.configured && !foreign):
 		// It takes everybody, so it is none of this cluster, or somebody in the place of one.
-		return &ending{reason: reasonAuthFailure, err: fmt.Errorf("%q at %s asks for no password, and this server has one%s",
-			nameIn(info), r.conn.remote, compareClusters)}
+		return &transport.Ending{Reason: transport.ReasonAuthFailure, Err: fmt.Errorf("%q at %s asks for no password, and this server has one%s",
+			nameIn(info), r.RemoteAddr(), compareClusters)}
 	case !info.AuthRequired && (r.isShoal || !given && !foreign), user == "" && password == "":
 		return nil
 	case !given && own.hashed():
@@ -202,8 +203,8 @@ const compareClusters = "; compare --cluster and --cluster_pass_file on both ser
 
 // distrust returns why the node does not introduce itself to a server that was dialled.
 func (r *route) distrust(info *wire.ServerInfo, why string) error {
-	return &ending{reason: reasonAuthFailure,
-		err: fmt.Errorf("%q at %s %s, so it is no peer unless it is named in --routes", nameIn(info), r.conn.remote, why)}
+	return &transport.Ending{Reason: transport.ReasonAuthFailure,
+		Err: fmt.Errorf("%q at %s %s, so it is no peer unless it is named in --routes", nameIn(info), r.RemoteAddr(), why)}
 }
 
 // verify checks, in the second INFO of a server that was dialled, that it knows the password as well.
@@ -213,8 +214,8 @@ func (r *route) verify(info *wire.ServerInfo) error {
 		return nil
 	}
 	if info.Shoal == nil || !isCode(info.Shoal.Proof, want) {
-		return &ending{reason: reasonAuthFailure,
-			err: fmt.Errorf("%q at %s has not proved that it knows the password of the cluster", nameIn(info), r.conn.remote)}
+		return &transport.Ending{Reason: transport.ReasonAuthFailure,
+			Err: fmt.Errorf("%q at %s has not proved that it knows the password of the cluster", nameIn(info), r.RemoteAddr())}
 	}
 	r.proof.expected, r.proof.proven = nil, true
 	return nil

@@ -259,9 +259,7 @@ func TestReloadBeforeLogin(t *testing.T) {
 			})
 			c := n.clients.all()[0]
 			reload(t, n, func(o *Options) { configure(o, tt.after) })
-			n.alarms.mu.Lock()
-			limited := !c.login.at.IsZero()
-			n.alarms.mu.Unlock()
+			limited := n.engine.Alarms.IsSet(&c.login)
 			if want := tt.after == closed; limited != want && tt.send != "" {
 				t.Errorf("that the client has to log in in time is %t", limited)
 			}

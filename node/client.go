@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/transport"
 	"shoal/subjects"
 	"shoal/throttle"
 	"shoal/wire"
@@ -41,6 +42,8 @@ type client struct {
 
 	// secureFirst says that the handshake of TLS comes, or has come, before INFO.
 	secureFirst bool
+	// inProcess says that the client has no socket, and needs no TLS.
+	inProcess bool
 	// awaitsProxy says that a proxy may yet tell where the client is.
 	awaitsProxy atomic.Bool
 
@@ -52,8 +55,8 @@ type client struct {
 	newcomer *throttle.Ticket // its place as long as it has not logged in
 	loggedIn bool             // it has, or need not, and has sent something
 
-	ping     alarm
-	login    alarm // ends a client that does not authenticate in time
+	ping     transport.Alarm
+	login    transport.Alarm // ends a client that does not authenticate in time
 	liveness liveness
 
 	// What follows is guarded by changing of the accounts: the reader holds it for reading, others for writing.
@@ -108,9 +111,9 @@ func (c *client) admit(b []byte) error {
 	}
 	switch {
 	case !c.admitted:
-		return &ending{reason: reasonAuthFailure, text: wire.TextAuthorization, err: why}
+		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization, Err: why}
 	case why != nil:
-		return &ending{reason: reasonProtocol, text: wire.TextUnknownOp, err: why}
+		return &transport.Ending{Reason: transport.ReasonProtocol, Text: wire.TextUnknownOp, Err: why}
 	}
 	c.presumed = false
 	if !c.node.clients.confirm(c) {
@@ -121,7 +124,7 @@ func (c *client) admit(b []byte) error {
 
 // handle implements handler.
 func (c *client) handle(w *work, op *wire.Op) error {
-	if c.node.trace.Load() {
+	if c.node.engine.Tracing() {
 		c.traceIn(op)
 	}
 	if op.Verb != wire.Pong {
@@ -148,7 +151,7 @@ func (c *client) handle(w *work, op *wire.Op) error {
 		_, err := wire.ParseInfo(op.Arg)
 		return err
 	case wire.Err:
-		return &ending{reason: reasonClientClosed, err: fmt.Errorf("client sent %q", op.Arg)}
+		return &transport.Ending{Reason: transport.ReasonClientClosed, Err: fmt.Errorf("client sent %q", op.Arg)}
 	}
 	return nil
 }
@@ -161,11 +164,11 @@ func (c *client) introduced() bool {
 }
 
 // left implements handler.
-func (c *client) left(e *ending, subscriptions int) {
+func (c *client) left(e *transport.Ending, subscriptions int) {
 	v := c.epitaph(e, subscriptions)
 	c.node.closed.add(v, c.node.options().MaxClosedClients)
-	c.node.alarms.cancel(&c.ping)
-	c.node.alarms.cancel(&c.login)
+	c.node.engine.Alarms.Cancel(&c.ping)
+	c.node.engine.Alarms.Cancel(&c.login)
 	c.tellEnd(e, &v)
 	c.node.clients.remove(c)
 	changing := &c.node.accounts.changing
@@ -183,18 +186,18 @@ func (c *client) connect(w *work, op *wire.Op) error {
 	c.introduce()
 	o := &c.options
 	if o.Account != "" || o.NewAccount {
-		return &ending{reason: reasonAuthFailure, text: wire.TextAuthorization}
+		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
 	}
 	c.count(w) // for the account that it may leave
 	if err := c.logIn(w); err != nil {
 		return err
 	}
 	if o.Protocol < 0 || o.Protocol > 1 {
-		return &ending{reason: reasonBadClientProto, text: wire.TextInvalidClientProtocol}
+		return &transport.Ending{Reason: transport.ReasonBadClientProto, Text: wire.TextInvalidClientProtocol}
 	}
 	headers := o.Headers && !c.node.options().NoHeaders
 	if o.NoResponders && !headers {
-		return &ending{reason: reasonMissingHeaders, text: wire.TextNoRespondersHeaders}
+		return &transport.Ending{Reason: transport.ReasonMissingHeaders, Text: wire.TextNoRespondersHeaders}
 	}
 	c.noEcho = !o.Echo
 	w.parser.Headers = headers
@@ -204,9 +207,9 @@ func (c *client) connect(w *work, op *wire.Op) error {
 	if !c.connected {
 		c.connected = true
 		c.tellStart()
-		c.liveness.connected(time.Since(c.start))
+		c.liveness.connected(time.Since(c.Start))
 		first := min(c.node.firstPing, c.pingInterval(c.node.options()))
-		c.node.alarms.set(&c.ping, time.Now().Add(first+rand.N(first/5+1)))
+		c.node.engine.Alarms.Set(&c.ping, time.Now().Add(first+rand.N(first/5+1)))
 	}
 	c.ok(w)
 	return nil
@@ -339,9 +342,9 @@ func (c *client) checkPing(now time.Time) time.Time {
 	busy := silent < interval
 	switch c.liveness.tick(now, busy, opts.MaxPingsOut) {
 	case livenessStale:
-		c.doubt(now, interval)
+		c.CheckSilence(now, interval)
 	case livenessPing:
-		c.sendLine(pingLine)
+		c.SendLine(pingLine)
 	}
 	return now.Add(interval)
 }
@@ -356,7 +359,7 @@ func (c *client) pingInterval(o *Options) time.Duration {
 
 // checkLogin is the alarm of a client that has not authenticated in time.
 func (c *client) checkLogin(time.Time) time.Time {
-	c.end(&ending{reason: reasonAuthTimeout, text: wire.TextAuthTimeout})
+	c.End(&transport.Ending{Reason: transport.ReasonAuthTimeout, Text: wire.TextAuthTimeout})
 	return time.Time{}
 }
 

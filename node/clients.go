@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"shoal/node/transport"
 	"shoal/throttle"
 	"shoal/wire"
 )
@@ -20,8 +21,8 @@ type clients struct {
 	byID      map[uint64]*client
 	newcomers throttle.Lobby     // those that have not logged in yet
 	loggedIn  int                // how many have
-	closed    *ending            // why nobody may connect any more
-	held      *ending            // why nobody may connect for the time being
+	closed    *transport.Ending  // why nobody may connect any more
+	held      *transport.Ending  // why nobody may connect for the time being
 	empty     chan struct{}      // closed when nobody is connected and nobody may connect any more
 	gone      map[*account]*past // of clients that have left
 }
@@ -35,7 +36,7 @@ func (t *clients) init(max int) {
 
 // add registers a client, for which a goroutine is going to be started, or says why it is refused. When there are
 // too many, or no descriptor is left for another one, one that has not logged in yet gives way, which may be this one.
-func (t *clients) add(c *client) *ending {
+func (t *clients) add(c *client) *transport.Ending {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed != nil {
@@ -44,9 +45,9 @@ func (t *clients) add(c *client) *ending {
 	if t.held != nil {
 		return t.held
 	}
-	c.newcomer = t.newcomers.Add(c.addr(), func() { c.end(tooManyClients) })
+	c.newcomer = t.newcomers.Add(c.Addr(), func() { c.End(tooManyClients) })
 	room := t.max - t.loggedIn
-	if c.node.short.Load() {
+	if c.node.engine.OutOfFiles() {
 		room = min(room, 0)
 	}
 	switch surplus := t.newcomers.Shed(room); surplus {
@@ -56,21 +57,21 @@ func (t *clients) add(c *client) *ending {
 	default:
 		surplus.Evict()
 	}
-	t.byID[c.id] = c
+	t.byID[c.ID] = c
 	// Under the lock, so that a node that has refused everybody waits for all who came before.
-	c.node.wg.Add(1)
+	c.node.engine.Goroutines.Add(1)
 	return nil
 }
 
 // tooManyClients is how clients end that are more than may be.
-var tooManyClients = &ending{reason: reasonMaxConnections, text: wire.TextMaxConnections}
+var tooManyClients = &transport.Ending{Reason: transport.ReasonMaxConnections, Text: wire.TextMaxConnections}
 
 // relocate counts a client at the address that a proxy has told.
 func (t *clients) relocate(c *client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if c.newcomer.Leave() {
-		c.newcomer = t.newcomers.Add(c.addr(), c.newcomer.Evict)
+		c.newcomer = t.newcomers.Add(c.Addr(), c.newcomer.Evict)
 	}
 }
 
@@ -79,7 +80,7 @@ func (t *clients) relocate(c *client) {
 func (t *clients) confirm(c *client) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.byID[c.id] != c {
+	if t.byID[c.ID] != c {
 		return true
 	}
 	if !c.loggedIn && c.newcomer.Leave() {
@@ -103,7 +104,7 @@ func (t *clients) limit(most int) {
 	}
 	list := slices.DeleteFunc(t.sorted(), func(c *client) bool { return !c.loggedIn })
 	for _, c := range list[max(0, most):] {
-		c.end(tooManyClients)
+		c.End(tooManyClients)
 	}
 }
 
@@ -122,7 +123,7 @@ func (t *clients) full() bool {
 }
 
 // hold lets nobody connect for the time being, or everybody again if e is nil.
-func (t *clients) hold(e *ending) {
+func (t *clients) hold(e *transport.Ending) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.held = e
@@ -131,8 +132,8 @@ func (t *clients) hold(e *ending) {
 func (t *clients) remove(c *client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.byID[c.id] == c {
-		delete(t.byID, c.id)
+	if t.byID[c.ID] == c {
+		delete(t.byID, c.ID)
 		if c.loggedIn {
 			t.loggedIn--
 		} else {
@@ -189,7 +190,7 @@ func (t *clients) all() []*client {
 // sorted is all for a caller that holds the lock.
 func (t *clients) sorted() []*client {
 	all := slices.Collect(maps.Values(t.byID))
-	slices.SortFunc(all, func(a, b *client) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(all, func(a, b *client) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
@@ -229,24 +230,24 @@ func (t *clients) byAccount() map[*account]traffic {
 }
 
 // close ends all clients in good order and refuses new ones.
-func (t *clients) close(e *ending) {
+func (t *clients) close(e *transport.Ending) {
 	t.refuse(e)
 	for _, c := range t.all() {
-		c.end(e)
+		c.End(e)
 	}
 }
 
 // cut ends all clients at once.
-func (t *clients) cut(e *ending) {
+func (t *clients) cut(e *transport.Ending) {
 	t.refuse(e)
 	var cutting sync.WaitGroup
 	for _, c := range t.all() {
-		cutting.Go(func() { c.cut(e) }) // waits for whoever reads from the socket, and that may take its turn
+		cutting.Go(func() { c.Cut(e) }) // waits for whoever reads from the socket, and that may take its turn
 	}
 	cutting.Wait()
 }
 
-func (t *clients) refuse(e *ending) {
+func (t *clients) refuse(e *transport.Ending) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed == nil {

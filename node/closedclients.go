@@ -4,6 +4,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // closedClients are the clients that have gone last.
@@ -18,12 +20,12 @@ const longestRemembered = 128
 
 // epitaph describes a client that goes. One that was refused has the name that it has given. Texts are
 // copied, so that they hold nothing else in memory.
-func (c *client) epitaph(e *ending, subscriptions int) Connection {
+func (c *client) epitaph(e *transport.Ending, subscriptions int) Connection {
 	v := c.describe()
-	v.IP, v.Port = c.from()
-	v.Stop, v.Reason = time.Now(), string(e.reason)
-	v.Subscriptions, v.Pending, v.Certificates = subscriptions, e.waiting, nil
-	if e.reason == reasonAuthFailure {
+	v.IP, v.Port = c.HostPort()
+	v.Stop, v.Reason = time.Now(), string(e.Reason)
+	v.Subscriptions, v.Pending, v.Certificates = subscriptions, e.Pending, nil
+	if e.Reason == transport.ReasonAuthFailure {
 		v.User = c.presented()
 		if !c.connected {
 			v.Account = GlobalAccount // what it was without credentials it has never made use of

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/node/transport"
 )
 
 // Defaults of [ClusterOptions].
@@ -136,12 +137,12 @@ func (o *ClusterOptions) validate() error {
 		}
 	}
 	if o.Advertise != "" {
-		if _, _, err := splitAdvertised(o.Advertise); err != nil {
+		if _, _, err := transport.SplitAdvertised(o.Advertise); err != nil {
 			return fmt.Errorf("cluster_advertise: %w", err)
 		}
 	}
 	if o.TLS != nil {
-		if err := o.TLS.validate(); err != nil {
+		if err := o.TLS.Validate(); err != nil {
 			return fmt.Errorf("cluster tls: %w", err)
 		}
 		if o.TLS.MapUser && o.User == "" {
@@ -185,24 +186,4 @@ func routeAddress(u *url.URL) string {
 		port = strconv.Itoa(DefaultClusterPort)
 	}
 	return net.JoinHostPort(u.Hostname(), port)
-}
-
-// splitAdvertised splits host:port; a missing port is reported as 0. An IPv6 address has brackets in either case, of which
-// the host has none.
-func splitAdvertised(hostport string) (host string, port int, err error) {
-	host, text, err := net.SplitHostPort(hostport)
-	var addrErr *net.AddrError
-	if errors.As(err, &addrErr) && addrErr.Err == "missing port in address" {
-		host, text, err = net.SplitHostPort(hostport + ":0")
-	}
-	if err != nil {
-		return "", 0, err
-	}
-	if host == "" {
-		return "", 0, errors.New("the host is missing")
-	}
-	if port, err = strconv.Atoi(text); err != nil || port < 0 || port > 65535 {
-		return "", 0, fmt.Errorf("%q is not a port", text)
-	}
-	return host, port, nil
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -65,7 +66,7 @@ func (c *clusterName) after(name string, fixed, yields bool) (next string, nextF
 		return name, c.fixed || fixed, nil
 	case fixed && c.fixed, !fixed && !yields && (c.fixed || name < c.name):
 		text := fmt.Sprintf("%s%q does not match %q", wire.TextWrongCluster, name, c.name)
-		return c.name, c.fixed, &ending{reason: reasonClusterName, text: text, err: errors.New(text)}
+		return c.name, c.fixed, &transport.Ending{Reason: transport.ReasonClusterName, Text: text, Err: errors.New(text)}
 	case fixed && !c.fixed, !fixed && !c.fixed && name > c.name:
 		return name, fixed, nil
 	}

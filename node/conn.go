@@ -2,13 +2,13 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"net"
 	"sync/atomic"
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -23,26 +23,21 @@ type handler interface {
 	// introduced reports, once, that the handshake is over.
 	introduced() bool
 	// left is called when the connection has ended, with how and with the number of its subscriptions.
-	left(e *ending, subscriptions int)
+	left(e *transport.Ending, subscriptions int)
 	// kind names what the connection is, for the log.
 	kind() string
 }
 
 // conn is one connection: reading, queueing, flushing and closing are the same for all of them.
 type conn struct {
+	transport.Conn
+
 	node     *Node
-	id       uint64
 	handler  handler
-	sock     socket
-	in       inbound
-	out      outbound
 	subs     subscriptions
 	visitors visitors
-	start    time.Time
-	remote   string                 // address of the other side, see farEnd
-	proxied  atomic.Pointer[string] // what a proxy says instead of that, nil if there is none
-	isRoute  bool                   // the other side is a server of the cluster
-	isSystem bool                   // the other side is in this process, see [SystemClient]
+	isRoute  bool // the other side is a server of the cluster
+	isSystem bool // the other side is in this process, see [SystemClient]
 	// carriage is what a route is for. It is set before there is any interest.
 	carriage
 
@@ -60,12 +55,8 @@ type conn struct {
 	// hearing says that what comes is still carried out although the connection ends. It belongs to
 	// the reader.
 	hearing bool
-	// hasRoom says that the connection has room for a large message, or waits for it. It belongs to the reader.
-	hasRoom bool
 	// early says that something was read before the reader began. It belongs to the reader.
 	early bool
-	// encryption says how the connection is encrypted, nil if it is not.
-	encryption atomic.Pointer[tls.ConnectionState]
 	// avoid says why queue groups should prefer other members, if they should.
 	avoid reluctance
 	// queued says that a message was sent to a member of a queue group there, see vigil.
@@ -78,38 +69,19 @@ type conn struct {
 
 	restedAt int64 // value of lastIn at the last rest; belongs to the ping alarm
 
-	ending atomic.Pointer[ending]
-	label  atomic.Pointer[string] // what the client calls itself, for the log
+	label atomic.Pointer[string] // what the client calls itself, for the log
 
 	// batches has the reader as its visitor while it carries out a batch.
 	batches         visitors
 	inMsgs, inBytes atomic.Uint64
-	lastIn          atomic.Int64 // when the last operation came, in Unix nanoseconds
-	heard           atomic.Int64 // when anything came last, likewise
-	doubted         atomic.Int64 // when the other side was first taken for gone, likewise; 0 if it is not
-	stalls          atomic.Uint64
+	lastIn          atomic.Int64          // when the last operation came, in Unix nanoseconds
 	tally           atomic.Pointer[tally] // nil before the first message
 }
 
-func (c *conn) init(n *Node, nc net.Conn, h handler) {
+func (c *conn) init(n *Node, nc net.Conn, id uint64, h handler, limits *atomic.Pointer[transport.Limits]) {
 	c.node, c.handler = n, h
 	c.home.Store(n.accounts.global)
-	c.start = time.Now()
-	c.sock.init(nc)
-	c.in.init(&c.sock, &n.buffers, c.pause)
-	c.remote = nc.RemoteAddr().String()
-	if f := c.sock.frames; f != nil {
-		f.init(c)
-	}
-}
-
-// writeDeadline is how long a blocked write may take.
-func (c *conn) writeDeadline() time.Duration {
-	o := c.node.options()
-	if d := o.Cluster.WriteDeadline; d > 0 && c.isRoute {
-		return d
-	}
-	return o.WriteDeadline
+	c.Conn.Open(n.engine, nc, id, owner{c}, limits)
 }
 
 // endSubscription takes a subscription out of everything. It may be called more than once.
@@ -128,7 +100,7 @@ func (c *conn) unsubscribeAll() {
 	c.takeOutAll()
 	changing.RUnlock()
 	if !c.isRoute {
-		c.node.interest.announce(&c.node.buffers)
+		c.node.interest.announce(c.node.engine)
 	}
 }
 
@@ -139,25 +111,17 @@ func (c *conn) takeOutAll() {
 	}
 }
 
-// farEnd returns the address of the other side.
-func (c *conn) farEnd() string {
-	if addr := c.proxied.Load(); addr != nil {
-		return *addr
-	}
-	return c.remote
-}
-
 // LogValue implements [slog.LogValuer]: the attributes by which the log tells connections apart.
 func (c *conn) LogValue() slog.Value {
 	number := "cid"
 	if c.isRoute {
 		number = "rid"
 	}
-	addr := c.farEnd()
+	addr := c.RemoteAddr()
 	if client, ok := c.handler.(*client); ok && client.web != nil {
 		addr = client.web.forwarded + addr
 	}
-	attrs := []slog.Attr{slog.String("addr", addr), slog.Uint64(number, c.id)}
+	attrs := []slog.Attr{slog.String("addr", addr), slog.Uint64(number, c.ID)}
 	if label := c.label.Load(); label != nil {
 		attrs = append(attrs, slog.String("client", *label))
 	}

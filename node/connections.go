@@ -3,9 +3,7 @@ package node
 import (
 	"cmp"
 	"crypto/x509"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -137,7 +135,7 @@ func (n *Node) Connections(q ConnectionQuery) (page []Connection, total int) {
 			if !c.isIn(&q) {
 				continue
 			}
-			found := candidate{id: c.id, open: c}
+			found := candidate{id: c.ID, open: c}
 			if order != nil {
 				found.view = c.describe()
 			}
@@ -159,7 +157,7 @@ func (n *Node) Connections(q ConnectionQuery) (page []Connection, total int) {
 			v = found.open.describe()
 		}
 		if found.open != nil {
-			v.IP, v.Port = found.open.from()
+			v.IP, v.Port = found.open.HostPort()
 			if q.Subscribed {
 				v.Subscribed = found.open.subscribed()
 			}
@@ -186,7 +184,7 @@ func (v *Connection) isIn(q *ConnectionQuery) bool {
 // isIn reports whether a client is one of those that q asks for.
 func (c *client) isIn(q *ConnectionQuery) bool {
 	switch {
-	case q.ID != 0 && c.id != q.ID,
+	case q.ID != 0 && c.ID != q.ID,
 		q.Account != "" && c.home.Load().name != q.Account,
 		q.User != "" && c.user() != q.User:
 		return false
@@ -201,18 +199,18 @@ func (c *client) isIn(q *ConnectionQuery) bool {
 
 // describe returns what is known of a client, without what takes long.
 func (c *client) describe() *Connection {
-	out, said := c.out.state(), c.introduction()
+	out, said := c.State(), c.introduction()
 	v := &Connection{
-		ID:            c.id,
-		Start:         c.start,
-		LastActivity:  time.Unix(0, max(c.start.UnixNano(), c.lastIn.Load(), out.last)),
+		ID:            c.ID,
+		Start:         c.Start,
+		LastActivity:  time.Unix(0, max(c.Start.UnixNano(), c.lastIn.Load(), out.LastSent)),
 		RTT:           c.liveness.roundTrip(),
-		Pending:       out.pending,
+		Pending:       out.Pending,
 		InMsgs:        c.inMsgs.Load(),
 		InBytes:       c.inBytes.Load(),
-		OutMsgs:       out.msgs,
-		OutBytes:      out.bytes,
-		Stalls:        c.stalls.Load(),
+		OutMsgs:       out.OutMsgs,
+		OutBytes:      out.OutBytes,
+		Stalls:        out.Stalls,
 		Subscriptions: c.subs.len(),
 		Name:          said.name,
 		Lang:          said.lang,
@@ -221,21 +219,11 @@ func (c *client) describe() *Connection {
 		Account:       c.home.Load().name,
 		WebSocket:     c.web != nil,
 	}
-	if state := c.encryption.Load(); state != nil {
+	if state := c.TLS(); state != nil {
 		v.TLSVersion, v.TLSCipher, v.TLSFirst = state.Version, state.CipherSuite, c.secureFirst
 		v.Certificates = state.PeerCertificates
 	}
 	return v
-}
-
-// from returns the address of the other side, if it has one.
-func (c *conn) from() (ip string, port int) {
-	host, text, err := net.SplitHostPort(c.farEnd())
-	if err != nil {
-		return "", 0
-	}
-	port, _ = strconv.Atoi(text) // comes from an address, so it is a number
-	return host, port
 }
 
 // age is how long the connection is there, or was.

@@ -16,13 +16,13 @@ import (
 // subscriptions overlap, so that they are in several sets of receivers, and checks that each
 // publisher's messages arrive in order, completely, and once per subscription.
 func TestOrderAcrossOverlappingSubscriptions(t *testing.T) {
-	t.Run("written by the reader", func(t *testing.T) { testOrder(t, wideFanOut) })
+	t.Run("written by the reader", func(t *testing.T) { testOrder(t, usualFanOut) })
 	t.Run("written by others", func(t *testing.T) { testOrder(t, 1) })
 }
 
-func testOrder(t *testing.T, wideFanOut int) {
+func testOrder(t *testing.T, usualFanOut int) {
 	const messages = 3000
-	n := startNode(t, Options{}, wide(wideFanOut))
+	n := startTuned(t, Options{}, tuning{wideFanOut: usualFanOut})
 	subscribers := [][]string{
 		{"SUB s.* 1", "SUB s.a 2", "SUB > 3"},
 		{"SUB s.* 1"},
@@ -263,7 +263,7 @@ func TestMemberThatIsRefused(t *testing.T) {
 // flushed in parts.
 func TestOneMessageToManySubscriptions(t *testing.T) {
 	const subs, size = 300, 64 << 10
-	n := startNode(t, Options{}, wide(1+rand.IntN(2)))
+	n := startTuned(t, Options{}, tuning{wideFanOut: 1 + rand.IntN(2)})
 	p := dial(t, n, quiet)
 	var b strings.Builder
 	for sid := range subs {
@@ -322,7 +322,7 @@ func TestQueueGroups(t *testing.T) {
 // IDs are equal, or equally long, or neither.
 func TestManyReceivers(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		n := startNode(t, Options{}, wide(rapid.SampledFrom([]int{1, wideFanOut}).Draw(rt, "wide")))
+		n := startTuned(t, Options{}, tuning{wideFanOut: rapid.SampledFrom([]int{1, usualFanOut}).Draw(rt, "wide")})
 		subjects := []string{"a", "b", "a.b", "a.c"}
 		patterns := map[string][]string{
 			"a": {"a"}, "b": {"b"}, "a.b": {"a.b"}, "a.*": {"a.b", "a.c"}, ">": subjects, "*": {"a", "b"},

@@ -1,6 +1,9 @@
 package node
 
-import "slices"
+import (
+	"crypto/tls"
+	"slices"
+)
 
 // ClusterName returns the name of the cluster that the node belongs to at this moment. A node without
 // a configured name may take over another one when it meets peers.
@@ -28,3 +31,11 @@ func (n *Node) WebSocketConnectURLs() []string { return slices.Clone(n.urls.get(
 // Options returns what the node is configured with at this moment, defaults included. It has secrets,
 // and nothing in it may be changed.
 func (n *Node) Options() Options { return *n.options() }
+
+// TLSConfig returns the settings of TLS that the next client gets, nil if there is no TLS.
+func (n *Node) TLSConfig() *tls.Config {
+	if t := n.options().TLS; t != nil {
+		return t.Config()
+	}
+	return nil
+}

@@ -9,9 +9,11 @@ import (
 	"math/bits"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"shoal/membership"
+	"shoal/node/transport"
 )
 
 // dialTime bounds one attempt to connect to a peer.
@@ -33,7 +35,7 @@ func (n *Node) dialAll(ctx context.Context) {
 		list, next := n.targets.due(now)
 		more, nextPooled := n.routes.due(now)
 		for _, a := range append(list, more...) {
-			n.wg.Go(func() { n.dial(ctx, a) })
+			n.engine.Goroutines.Go(func() { n.dial(ctx, a) })
 		}
 		if next = earlier(next, nextPooled); !next.IsZero() {
 			timer.Reset(next.Sub(now))
@@ -173,25 +175,25 @@ var errNoGreeting = errors.New("it accepts connections but does not answer: it h
 
 // attemptEnded notes the end of a connection that was dialled and has not become a route.
 func (n *Node) attemptEnded(r *route) {
-	e := r.ending.Load()
+	e := r.Ending()
 	switch {
-	case e.reason == reasonSelfRoute:
+	case e.Reason == transport.ReasonSelfRoute:
 		n.targets.isSelf(r.attempt.of, r.sole, time.Now())
 		n.readiness.check()
-	case e.reason == reasonDuplicateRoute:
-	case e.reason == reasonServerShutdown:
-	case (e.reason == reasonClientClosed && e.err == nil || isReset(e.err)) && r.remote.Load() != nil:
+	case e.Reason == transport.ReasonDuplicateRoute:
+	case e.Reason == transport.ReasonServerShutdown:
+	case (e.Reason == transport.ReasonClientClosed && e.Err == nil || isReset(e.Err)) && r.remote.Load() != nil:
 		n.attemptFailed(r.attempt.of, errNotChosen, false)
-	case e.reason == reasonClientClosed && e.err == nil && n.options().Cluster.TLS == nil:
+	case e.Reason == transport.ReasonClientClosed && e.Err == nil && n.options().Cluster.TLS == nil:
 		n.attemptFailed(r.attempt.of, errNoInfo, false)
-	case e.reason == reasonWrongPort:
-		n.attemptFailed(r.attempt.of, e.err, true)
-	case e.reason == reasonAuthTimeout:
+	case e.Reason == transport.ReasonWrongPort:
+		n.attemptFailed(r.attempt.of, e.Err, true)
+	case e.Reason == transport.ReasonAuthTimeout:
 		n.attemptFailed(r.attempt.of, errNoGreeting, true)
 	default:
-		err := errors.New(string(e.reason))
-		if e.err != nil {
-			err = fmt.Errorf("%s: %w", e.reason, e.err)
+		err := errors.New(string(e.Reason))
+		if e.Err != nil {
+			err = fmt.Errorf("%s: %w", e.Reason, e.Err)
 		}
 		n.attemptFailed(r.attempt.of, err, false)
 	}
@@ -242,3 +244,6 @@ func isNews(attempts int, absent bool) bool {
 	}
 	return !absent || bits.TrailingZeros(uint(attempts))%4 == 0
 }
+
+// isReset reports whether the other side has closed the connection without reading what it was sent.
+func isReset(err error) bool { return errors.Is(err, syscall.ECONNRESET) }

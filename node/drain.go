@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/node/transport"
 )
 
 // textDraining is what a client is told that comes while the node drains. Libraries turn to the next server.
@@ -83,8 +84,8 @@ func (n *Node) Drain(ctx context.Context, force bool) error {
 func (n *Node) beginDrain() {
 	n.log.Info("Draining: sending clients elsewhere")
 	n.drain.active.Store(true)
-	n.clients.hold(&ending{reason: reasonDraining, text: textDraining})
-	n.interest.withdrawQueues(&n.buffers, n.hasMembersElsewhere)
+	n.clients.hold(&transport.Ending{Reason: transport.ReasonDraining, Text: textDraining})
+	n.interest.withdrawQueues(n.engine, n.hasMembersElsewhere)
 	for _, c := range n.clients.all() {
 		c.avoid.set(endsSoon, true)
 	}
@@ -94,7 +95,7 @@ func (n *Node) beginDrain() {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.drain.stop = cancel
 	// The node is open, so whoever ends it has yet to take the lock, and waits for this.
-	n.wg.Go(func() {
+	n.engine.Goroutines.Go(func() {
 		defer cancel()
 		if len(n.clients.all()) > 0 {
 			n.pause(ctx, n.options().LameDuckGrace)
@@ -122,11 +123,11 @@ func (n *Node) Undrain() error {
 	n.log.Info("Taking clients again")
 	d.active.Store(false)
 	for _, c := range n.clients.all() {
-		if c.ending.Load() == nil {
+		if c.Ending() == nil {
 			c.avoid.set(endsSoon, false)
 		}
 	}
-	n.interest.withdrawQueues(&n.buffers, func(topicKey) bool { return false })
+	n.interest.withdrawQueues(n.engine, func(topicKey) bool { return false })
 	n.clients.hold(nil)
 	n.urls.setRetired(false)
 	n.routes.announce()

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -23,15 +24,15 @@ var errSameName = errors.New("the name of this one")
 // other one again, so that is logged here, and seldom.
 func (r *route) duplicateName(info *wire.ServerInfo) error {
 	n := r.node
-	host, port := routeAddressOf(info, r.ip())
+	host, port := routeAddressOf(info, r.IP())
 	err := fmt.Errorf("the server at %s has %w, %q", net.JoinHostPort(host, strconv.Itoa(port)), errSameName, n.name)
 	if n.Err() == nil && n.strangerLines.Allow(time.Now(), err.Error()) {
 		n.log.Error("Refused a server: " + err.Error() + ". Give one of them another")
 	}
-	e := &ending{reason: reasonDuplicateName, text: "Duplicate server name " + strconv.Quote(n.name), err: err}
+	e := &transport.Ending{Reason: transport.ReasonDuplicateName, Text: "Duplicate server name " + strconv.Quote(n.name), Err: err}
 	if r.attempt == nil {
 		// A nats-server comes back at once.
-		e.hold = n.peerFailures.Failed(r.ip(), time.Now())
+		e.Delay = n.peerFailures.Failed(r.IP(), time.Now())
 	}
 	return e
 }
@@ -42,7 +43,7 @@ func (r *route) belongs(o *ClusterOptions) bool {
 	if o.wantsPassword() {
 		return r.proof.proven
 	}
-	return o.TLS != nil || isLoopback(r.ip())
+	return o.TLS != nil || isLoopback(r.IP())
 }
 
 // isOlder reports whether a server was started before this one, as both sides see it.

@@ -1,7 +1,5 @@
 package node
 
-import "time"
-
 // flush sends what was rendered and ends the batch.
 func (b *batch) flush() {
 	if len(b.sets) == 0 && !b.gaveUp && !b.changed {
@@ -52,43 +50,27 @@ func (b *batch) send() {
 		b.self.conn.node.interest.announce(b.pool)
 	}
 	// A wide flush queues everything, so it is not for messages that would be copied too often.
-	b.isWide = b.touched >= b.self.conn.node.wideFanOut && b.private < 2*maxPrivate
-	if b.isWide {
-		b.wide.start()
-		defer b.wide.run(b.self.conn.node)
+	receivers := b.touched
+	if b.private >= 2*maxPrivate {
+		receivers = 0
 	}
+	b.sender.Begin(receivers)
 	for _, set := range b.sets {
 		if set.receivers[0].conn.isRoute {
-			b.routed += len(set.stream.buf)
+			b.routed += len(set.stream.Data)
 		}
 		for i, r := range set.receivers {
 			if r.own == nil && r != b.self {
-				b.sendTo(r, b.fill(set, i))
+				b.sender.Send(&r.conn.Conn, b.fill(set, i))
 			}
 		}
 	}
 	for _, r := range b.owns {
 		if r != b.self {
-			b.sendTo(r, r.own)
+			b.sender.Send(&r.conn.Conn, r.own)
 		}
 	}
-	b.gathering.write()
-}
-
-func (b *batch) sendTo(r *receiver, s *stream) {
-	s.at = b.gathering.now
-	var waiting int
-	switch c := r.conn; {
-	case b.isWide:
-		waiting = b.wide.add(c, s)
-	case b.gathering.wants(c, b.self.conn.id, s):
-		waiting = b.gathering.add(c, s)
-	default:
-		waiting = c.send(s)
-	}
-	if waiting > b.waiting && !r.conn.isSystem {
-		b.waiting, b.crowded = waiting, r.conn
-	}
+	b.sender.Flush()
 }
 
 // sendSelf sends what was rendered for the reader's own connection. It comes last: when a publisher
@@ -97,9 +79,9 @@ func (b *batch) sendSelf() {
 	switch r := b.self; {
 	case r.batch != b.n:
 	case r.own != nil:
-		r.conn.send(r.own)
+		r.conn.Send(r.own)
 	default:
-		r.conn.send(b.fill(r.set, r.at))
+		r.conn.Send(b.fill(r.set, r.at))
 	}
 }
 
@@ -108,20 +90,20 @@ func (b *batch) sendSelf() {
 func (b *batch) addAlone(g *group, prefix, tail []byte, size int) {
 	b.flushPart()
 	set := g.set
-	set.stream.add(b.pool, prefix, tail, size)
+	set.stream.AddMessage(b.pool, prefix, tail, size)
 	if len(g.sids) > 0 {
 		b.dig(g, len(tail))
 	}
 	b.settle()
-	b.isWide = false
+	b.sender.Begin(0)
 	for i, r := range set.receivers {
 		if r == b.self && b.gaveUp {
 			b.addFor(r.own, g, i, prefix, tail, size) // flushPart has seen to it that there is one
 		} else {
-			b.sendTo(r, b.fill(set, i))
+			b.sender.Send(&r.conn.Conn, b.fill(set, i))
 		}
 	}
-	b.gathering.write()
+	b.sender.Flush()
 	b.empty()
 }
 
@@ -139,23 +121,6 @@ func (b *batch) settle() {
 		b.ended[i] = nil
 	}
 	b.ended = b.ended[:0]
-}
-
-// stall waits for the most crowded receiver of a batch that has consumed so many bytes, in the hope
-// that it catches up before it has to be cut. How long depends on the bytes, so that a publisher is
-// held to a few megabytes a second and not to a number of batches. For a peer, those bytes count that
-// it gets: the names of queue groups can make them many more.
-func (b *batch) stall(consumed int) {
-	const (
-		step    = time.Millisecond
-		perStep = 6 << 10 // bytes
-	)
-	if b.crowded.isRoute {
-		consumed = max(consumed, b.routed)
-	}
-	for n := b.crowded.node; consumed > 0 && n.crowded(b.crowded.out.waiting()); consumed -= perStep {
-		time.Sleep(step)
-	}
 }
 
 // reset makes ready for the next batch.
@@ -177,11 +142,12 @@ func (b *batch) reset() {
 // empty gives the memory of all streams back.
 func (b *batch) empty() {
 	for _, set := range b.sets {
-		set.stream.reset(b.pool)
+		set.stream.Reset(b.pool)
+		set.firstHole, set.lastHole = 0, 0
 	}
 	for _, r := range b.owns {
 		if r != b.self || !b.gaveUp {
-			r.own.reset(b.pool)
+			r.own.Reset(b.pool)
 		}
 	}
 	clear(b.holes)

@@ -129,8 +129,8 @@ func serveWithFewFiles(t *testing.T) {
 
 // TestRefusedInHaste has many connections linger already that were sent an error. One more is closed sooner than a few are.
 func TestRefusedInHaste(t *testing.T) {
-	n := startNode(t, Options{MaxConnections: -1, OpenFiles: 1 << 10})
-	n.lingering.Add(1 << 7)
+	n := startNode(t, Options{MaxConnections: -1, OpenFiles: 7}) // one lingering connection is more than an eighth
+	const lingerTime = 200 * time.Millisecond
 	eventually(t, "somebody who is refused, and stays, is closed in haste", func() bool {
 		began := time.Now()
 		nc, err := net.Dial("tcp", n.Addr().String())

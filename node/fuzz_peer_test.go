@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"shoal/node/transport"
 	"shoal/wire"
 	"shoal/wire/wiretest"
 )
@@ -187,9 +188,9 @@ func provoke(t *testing.T, tapes []sink, input, choices []byte) {
 	}
 
 	r.registered.Store(true) // so that nothing is dialled again
-	leave(t, &r.conn, wire.FromRoute)
-	for _, c := range clients {
-		leave(t, &c.conn, wire.FromServer)
+	leave(t, &r.conn, tapes[0], wire.FromRoute)
+	for i, c := range clients {
+		leave(t, &c.conn, tapes[1+i], wire.FromServer)
 	}
 	if got := n.accounts.len(); got != 0 {
 		t.Fatalf("%d subscriptions are left", got)
@@ -215,7 +216,7 @@ func someOwed(n *Node) string {
 
 // leave ends a connection to a tape, and checks that it got whole operations, and messages only for subscriptions that it
 // has had.
-func leave(t *testing.T, c *conn, role wire.Role) {
+func leave(t *testing.T, c *conn, tape sink, role wire.Role) {
 	t.Helper()
 	var sids []string
 	for _, s := range c.subs.all() {
@@ -225,12 +226,12 @@ func leave(t *testing.T, c *conn, role wire.Role) {
 	if w := c.idle.Swap(nil); w != nil {
 		w.cache.forget()
 	}
-	if !c.flush(patience) {
+	if c.State().Pending > 0 {
 		t.Fatal("not everything is written")
 	}
-	c.handler.left(&ending{reason: reasonClientClosed}, 0)
+	c.handler.left(&transport.Ending{Reason: transport.ReasonClientClosed}, 0)
 	p := wire.Parser{Role: role, Headers: true, MaxControlLine: 32 << 20}
-	for text := c.sock.nc.(sink).rewind(t); len(text) > 0; {
+	for text := tape.rewind(t); len(text) > 0; {
 		k, err := p.Next(text)
 		op := &p.Op
 		if err == nil && k == 0 {
@@ -246,7 +247,7 @@ func leave(t *testing.T, c *conn, role wire.Role) {
 			}
 		}
 		if err != nil {
-			t.Fatalf("%s %d got %.200q: %v", c.handler.kind(), c.id, text, err)
+			t.Fatalf("%s %d got %.200q: %v", c.handler.kind(), c.ID, text, err)
 		}
 		text = text[k:]
 	}

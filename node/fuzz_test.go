@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"testing"
+
+	"shoal/node/transport"
 )
 
 // tracedTail is what follows the subject of a message that is traced.
@@ -55,7 +57,7 @@ func FuzzClient(f *testing.F) {
 			if w := c.idle.Swap(nil); w != nil {
 				w.cache.forget()
 			}
-			c.left(&ending{reason: reasonClientClosed}, 0)
+			c.left(&transport.Ending{Reason: transport.ReasonClientClosed}, 0)
 		}
 		if got := n.accounts.len(); got != 0 {
 			t.Fatalf("%d subscriptions are left", got)
@@ -108,7 +110,7 @@ func FuzzRoute(f *testing.F) {
 			if w := r.idle.Swap(nil); w != nil {
 				w.cache.forget()
 			}
-			r.left(&ending{reason: reasonClientClosed}, 0)
+			r.left(&transport.Ending{Reason: transport.ReasonClientClosed}, 0)
 			if got := len(n.Routes()); got != 0 {
 				t.Fatalf("%d routes are left", got)
 			}
@@ -117,7 +119,7 @@ func FuzzRoute(f *testing.F) {
 		if w := c.idle.Swap(nil); w != nil {
 			w.cache.forget()
 		}
-		c.left(&ending{reason: reasonClientClosed}, 0)
+		c.left(&transport.Ending{Reason: transport.ReasonClientClosed}, 0)
 		if got := n.accounts.len(); got != 0 {
 			t.Fatalf("%d subscriptions are left", got)
 		}

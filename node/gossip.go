@@ -112,12 +112,12 @@ func (n *Node) registered(r *route) {
 			continue // they hear of each other by gossip, so that is not told as often as there are routes
 		}
 		if tell {
-			other.sendLine(line)
+			other.SendLine(line)
 		}
 		if r.isShoal {
 			// nats-server leaves it to the others to dial the newcomer. Told of them, it can wait
 			// for their interest before it serves clients.
-			r.sendLine(other.news().Append(nil))
+			r.SendLine(other.news().Append(nil))
 		}
 	}
 	addr := r.hostport()
@@ -160,7 +160,7 @@ func (n *Node) hear(info *wire.ServerInfo) {
 
 // address returns where the peer listens for routes: what it advertises, or else the address that
 // the connection comes from, with the port that it has named.
-func (r *route) address() (host string, port int) { return routeAddressOf(r.peer(), r.ip()) }
+func (r *route) address() (host string, port int) { return routeAddressOf(r.peer(), r.IP()) }
 
 // hostport returns that address as host:port.
 func (r *route) hostport() string {

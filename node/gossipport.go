@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -37,18 +38,17 @@ func beginsGossip(b []byte) (bool, error) {
 		return false, nil
 	}
 	if !bytes.HasPrefix(b, []byte(gossipLine)) {
-		return false, &ending{reason: reasonClientClosed, err: errOldGossip}
+		return false, &transport.Ending{Reason: transport.ReasonClientClosed, Err: errOldGossip}
 	}
 	return true, nil
 }
 
 // handOver gives the connection to the gossip of the node.
 func (r *route) handOver() {
-	rest := bytes.Clone(r.in.unread()[len(gossipLine):])
 	r.pause()
-	r.in.release()
-	nc := r.sock.stream()
-	r.node.alarms.cancel(&r.handshake)
+	r.Advance(len(gossipLine))
+	nc, rest := r.Hijack()
+	r.node.engine.Alarms.Cancel(&r.handshake)
 	r.node.routes.forget(r)
 	leave := func() { r.newcomer.Leave() }
 	r.node.members.stream(&prefixedConn{Conn: nc, r: io.MultiReader(bytes.NewReader(rest), nc), closed: leave}, leave)

@@ -106,7 +106,7 @@ func (g *group) sid(i int) []byte {
 func (c *cache) intern(set *receiverSet) *receiverSet {
 	var hash uint64
 	for _, r := range set.receivers {
-		hash += maphash.Comparable(c.seed, r.conn.id)
+		hash += maphash.Comparable(c.seed, r.conn.ID)
 	}
 	for _, known := range c.sets[hash] {
 		if known.equals(set) {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -26,7 +27,7 @@ import (
 // connect carries out CONNECT of a peer that has dialled.
 func (r *route) connect(w *work, op *wire.Op) error {
 	if r.attempt != nil || r.admitted {
-		return &ending{reason: reasonProtocol, err: errors.New("CONNECT was not expected")}
+		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("CONNECT was not expected")}
 	}
 	var o wire.ConnectOptions
 	if err := o.Merge(op.Arg); err != nil {
@@ -34,9 +35,9 @@ func (r *route) connect(w *work, op *wire.Op) error {
 	}
 	switch {
 	case o.Lang != "":
-		return &ending{reason: reasonWrongPort, text: wire.TextWrongPort}
+		return &transport.Ending{Reason: transport.ReasonWrongPort, Text: wire.TextWrongPort}
 	case o.Gateway != "":
-		return &ending{reason: reasonWrongPort, text: fmt.Sprintf("%s%q on the Route port", wire.TextWrongGateway, o.Gateway)}
+		return &transport.Ending{Reason: transport.ReasonWrongPort, Text: fmt.Sprintf("%s%q on the Route port", wire.TextWrongGateway, o.Gateway)}
 	}
 	if err := r.authenticate(&o); err != nil {
 		return err
@@ -66,7 +67,7 @@ func (r *route) info(w *work, op *wire.Op) error {
 	}
 	switch {
 	case r.attempt == nil && !r.admitted:
-		return &ending{reason: reasonAuthFailure, text: wire.TextAuthorization}
+		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
 	case info.RouteAccReqID != "":
 		if r.node.options().Cluster.PoolSize > 0 {
 			r.acknowledge(info)
@@ -106,13 +107,13 @@ func checkClusterPort(info *wire.ServerInfo) error {
 func (r *route) introduce(w *work, info *wire.ServerInfo) error {
 	n := r.node
 	if err := checkClusterPort(info); err != nil && r.attempt != nil {
-		return &ending{reason: reasonWrongPort, err: err}
+		return &transport.Ending{Reason: transport.ReasonWrongPort, Err: err}
 	}
 	switch {
 	case info.ID == "":
-		return &ending{reason: reasonProtocol, err: errors.New("INFO has no server_id")}
+		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("INFO has no server_id")}
 	case info.ID == n.id:
-		return &ending{reason: reasonSelfRoute}
+		return &transport.Ending{Reason: transport.ReasonSelfRoute}
 	case r.proof.dialler != "" && r.proof.dialler != info.ID:
 		return refusedLogin(errors.New("it has proved itself under another ID"), 0)
 	case info.Name == n.name && !tellsAge(info):
@@ -141,14 +142,14 @@ func (r *route) introduce(w *work, info *wire.ServerInfo) error {
 			if old := n.routes.inSlot(info.ID, soleSlot); old != nil {
 				old.probe(probeTime)
 			}
-			return &ending{reason: reasonDuplicateRoute}
+			return &transport.Ending{Reason: transport.ReasonDuplicateRoute}
 		}
 		if err := r.sendConnect(info, name, fixed); err != nil {
 			return err
 		}
 		own := n.routeInfo(r)
 		own.Cluster, own.ClusterDynamic, own.Shoal.FixedName = name, !fixed, fixed
-		r.sendLine(own.Append(nil))
+		r.SendLine(own.Append(nil))
 	}
 	if wantsCompression(mode) {
 		// The rest of what was read is compressed, so the reader has to come back first.
@@ -172,7 +173,7 @@ func (r *route) sendConnect(info *wire.ServerInfo, name string, fixed bool) erro
 	if err := r.credentials(o, info); err != nil {
 		return err
 	}
-	r.sendLine(o.Append(nil))
+	r.SendLine(o.Append(nil))
 	return nil
 }
 
@@ -180,7 +181,7 @@ func (r *route) sendConnect(info *wire.ServerInfo, name string, fixed bool) erro
 func (r *route) sendInfoAgain() {
 	info := r.node.routeInfo(r)
 	info.Shoal.Proof, r.proof.answer = r.proof.answer, ""
-	r.sendLine(info.Append(nil))
+	r.SendLine(info.Append(nil))
 }
 
 // switchOver goes on when both sides have agreed to compress. A compressed stream begins with another
@@ -188,7 +189,7 @@ func (r *route) sendInfoAgain() {
 // nats-server can switch only between two reads, so it must not be sent anything compressed together
 // with what is not.
 func (r *route) switchOver() error {
-	if err := r.compress(encoderOptions(r.compression, time.Since(r.start))); err != nil {
+	if err := r.Compress(encoderOptions(r.compression, time.Since(r.Start))); err != nil {
 		return err
 	}
 	r.awaitsInfo = true
@@ -201,7 +202,7 @@ func (r *route) switchOver() error {
 // introduceAgain carries out the INFO at the start of a compressed stream, or with a proof.
 func (r *route) introduceAgain(w *work, info *wire.ServerInfo) error {
 	if info.ID != r.peer().ID || isShoal(info) != r.isShoal {
-		return &ending{reason: reasonProtocol, err: errors.New("INFO is of another server than the first one")}
+		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("INFO is of another server than the first one")}
 	}
 	if err := r.verify(info); err != nil {
 		return err
@@ -212,7 +213,7 @@ func (r *route) introduceAgain(w *work, info *wire.ServerInfo) error {
 		return err
 	}
 	if r.attempt != nil && wantsCompression(r.compression) {
-		r.sendLine(r.node.routeInfo(r).Append(nil))
+		r.SendLine(r.node.routeInfo(r).Append(nil))
 	}
 	return r.acquainted(w)
 }
@@ -239,7 +240,7 @@ func (r *route) acquainted(w *work) error {
 	if _, fixed := r.node.cluster.get(); !fixed && !r.isShoal && r.attempt == nil && r.node.targets.pending(r.peer().ID) {
 		// Servers of a cluster without a name drop routes to agree on one. When a nats-server then
 		// dials this node again, it tells nobody of it; when it is dialled, it does.
-		return &ending{reason: reasonDuplicateRoute}
+		return &transport.Ending{Reason: transport.ReasonDuplicateRoute}
 	}
 	w.parser.DedicatedAccount = r.dedicatedAccount()
 	if r.isShoal && r.node.id < r.peer().ID { // this node is the judge
@@ -247,7 +248,7 @@ func (r *route) acquainted(w *work) error {
 			return err
 		}
 	}
-	r.sendLine(pingLine)
+	r.SendLine(pingLine)
 	return nil
 }
 
@@ -256,17 +257,17 @@ func (r *route) register() error {
 	n := r.node
 	if n.targets.stopped(r.peer().ID) {
 		// It has said so on another connection, and is about to close this one.
-		return &ending{reason: reasonClientClosed}
+		return &transport.Ending{Reason: transport.ReasonClientClosed}
 	}
 	first, old := n.routes.register(r)
 	if old != nil {
 		// It may be the one that died; if it does, the next attempt succeeds.
 		old.probe(probeTime)
-		return &ending{reason: reasonDuplicateRoute}
+		return &transport.Ending{Reason: transport.ReasonDuplicateRoute}
 	}
 	r.registered.Store(true)
-	n.alarms.cancel(&r.handshake)
-	n.alarms.set(&r.ping, time.Now().Add(n.firstRoutePing+rand.N(n.firstRoutePing/5)))
+	n.engine.Alarms.Cancel(&r.handshake)
+	n.engine.Alarms.Set(&r.ping, time.Now().Add(n.firstRoutePing+rand.N(n.firstRoutePing/5)))
 	r.log(slog.LevelDebug, "Route registered")
 	if r.attempt != nil && r.attempt.pooled {
 		n.routes.poolDialed(r.peer().ID, r.attempt.poolIndex, true)
@@ -276,7 +277,7 @@ func (r *route) register() error {
 	}
 	n.interest.snapshot(r)
 	for ; r.owed > 0; r.owed-- {
-		r.sendLine(pongLine)
+		r.SendLine(pongLine)
 	}
 	return nil
 }

@@ -26,8 +26,14 @@ var raceEnabled bool
 // startNode runs a node, with what tune changes of it, on a free loopback port until the test ends.
 func startNode(t testing.TB, opts Options, tune ...func(*Node)) *Node {
 	t.Helper()
+	return startTuned(t, opts, tuning{}, tune...)
+}
+
+// startTuned is startNode with other internal settings.
+func startTuned(t testing.TB, opts Options, settings tuning, tune ...func(*Node)) *Node {
+	t.Helper()
 	opts.Host, opts.Port = "127.0.0.1", RandomPort
-	n, err := New(opts)
+	n, err := newNode(opts, settings)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,9 +53,6 @@ func startNode(t testing.TB, opts Options, tune ...func(*Node)) *Node {
 	})
 	return n
 }
-
-// wide has fan-outs from so many receivers on written by goroutines of their own.
-func wide(receivers int) func(*Node) { return func(n *Node) { n.wideFanOut = receivers } }
 
 // peer is a client that speaks in bytes.
 type peer struct {
@@ -184,3 +187,6 @@ func setLameDuck(n *Node, duration, grace time.Duration) {
 	o.LameDuckDuration, o.LameDuckGrace = duration, grace
 	n.opts.Store(&o)
 }
+
+// usualFanOut is the default of tuning.wideFanOut.
+const usualFanOut = 2048

@@ -59,7 +59,7 @@ func (h *history) take(n *Node, now time.Time) {
 	_, clients := n.clients.total()
 	byRoute := make(map[uint64]traffic)
 	for _, r := range n.routes.registered() {
-		byRoute[r.id] = r.traffic()
+		byRoute[r.ID] = r.traffic()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

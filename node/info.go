@@ -3,11 +3,9 @@ package node
 import (
 	"crypto/tls"
 	"fmt"
-	"net"
-	"net/netip"
 	"runtime"
-	"strconv"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -34,14 +32,14 @@ func (n *Node) Advertise(hostport string) error {
 }
 
 func (n *Node) setAdvertised(hostport string) {
-	a := address{n.options().Host, n.port.addr.Port}.advertisedAs(hostport)
+	a := address{n.options().Host, n.port.Addr.Port}.advertisedAs(hostport)
 	n.advertised.Store(&a)
 }
 
 // advertisedAs returns what clients are told instead of a, if that is something else.
 func (a address) advertisedAs(hostport string) address {
 	if hostport != "" {
-		host, port, _ := splitAdvertised(hostport) // was validated
+		host, port, _ := transport.SplitAdvertised(hostport) // was validated
 		a.host = host
 		if port != 0 {
 			a.port = port
@@ -86,8 +84,8 @@ func (n *Node) infoFor(c *client, urls []string, connected bool) *wire.ServerInf
 		Headers:      !n.options().NoHeaders,
 		AuthRequired: authenticator != nil && (connected || authenticator.Anonymous(c.connectionType()) == nil),
 		MaxPayload:   c.maxPayload(),
-		ClientID:     c.id,
-		ClientIP:     c.ip(),
+		ClientID:     c.ID,
+		ClientIP:     c.IP(),
 		ConnectURLs:  urls,
 		LameDuck:     n.sendsAway(),
 		ConnectInfo:  connected,
@@ -96,7 +94,7 @@ func (n *Node) infoFor(c *client, urls []string, connected bool) *wire.ServerInf
 	case c.web != nil:
 		info.TLSRequired = n.options().WebSocket.TLS != nil
 		info.TLSAvailable = info.TLSRequired
-	case t != nil && c.sock.raw != nil:
+	case t != nil && !c.inProcess:
 		info.TLSRequired = !t.AllowPlain || c.secureFirst
 		info.TLSAvailable = t.AllowPlain
 		info.TLSVerify = t.Config().ClientAuth == tls.RequireAndVerifyClientCert
@@ -116,23 +114,4 @@ func (n *Node) infoFor(c *client, urls []string, connected bool) *wire.ServerInf
 		info.AccountIsSystem = account == n.accounts.system
 	}
 	return info
-}
-
-// addr returns the address of the other side, which is not valid if that is no IP address.
-func (c *conn) addr() netip.Addr {
-	addr, _ := netip.ParseAddr(c.ip())
-	return addr
-}
-
-// ip returns the address of the other side without its port.
-func (c *conn) ip() string {
-	addr := c.farEnd()
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr // no TCP connection
-	}
-	if _, err := strconv.Atoi(port); err != nil {
-		return addr
-	}
-	return host
 }

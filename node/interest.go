@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"shoal/node/auth"
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -87,7 +88,7 @@ func (i *interest) count(key topicKey, n int) {
 func (i *interest) hides(subject string) bool { return i.rules != nil && !i.rules.MayPublish(subject) }
 
 // restrict has the peers know of no interest but that which the rules import, nil if they import all.
-func (i *interest) restrict(pool *bufferPool, rules *auth.Rules) {
+func (i *interest) restrict(pool *transport.Engine, rules *auth.Rules) {
 	i.mu.Lock()
 	i.rules = rules
 	for _, t := range i.topics {
@@ -108,7 +109,7 @@ func (i *interest) touch(t *topic) {
 
 // announce tells the peers what has changed. When it returns, everything that was counted before is
 // on its way to them.
-func (i *interest) announce(pool *bufferPool) {
+func (i *interest) announce(pool *transport.Engine) {
 	if !i.enabled {
 		return
 	}
@@ -118,7 +119,7 @@ func (i *interest) announce(pool *bufferPool) {
 }
 
 // send is announce for a caller that holds sending.
-func (i *interest) send(pool *bufferPool) {
+func (i *interest) send(pool *transport.Engine) {
 	i.mu.Lock()
 	for _, t := range i.dirty {
 		t.dirty = false
@@ -137,15 +138,15 @@ func (i *interest) send(pool *bufferPool) {
 	i.mu.Unlock()
 	for _, a := range i.audiences {
 		for _, r := range a.routes {
-			r.send(&a.lines)
+			r.Send(&a.lines)
 		}
-		a.lines.reset(pool)
+		a.lines.Reset(pool)
 	}
 }
 
 // snapshot sends everything to r that it carries, which from now on hears of all changes.
 func (i *interest) snapshot(r *route) {
-	pool := &r.node.buffers
+	pool := r.node.engine
 	i.sending.Lock()
 	defer i.sending.Unlock()
 	i.send(pool)
@@ -161,7 +162,7 @@ func (i *interest) snapshot(r *route) {
 
 // repeat sends to r again what was announced to it, but for what it did export by the rules that are over.
 func (i *interest) repeat(r *route, exported *auth.Rules) {
-	pool := &r.node.buffers
+	pool := r.node.engine
 	i.sending.Lock()
 	defer i.sending.Unlock()
 	i.send(pool)
@@ -174,7 +175,7 @@ func (i *interest) repeat(r *route, exported *auth.Rules) {
 
 // tell sends everything that is announced to r, which belongs to a, but for what the rules export, unless
 // they are nil. The caller holds sending.
-func (i *interest) tell(pool *bufferPool, a *audience, r *route, but *auth.Rules) {
+func (i *interest) tell(pool *transport.Engine, a *audience, r *route, but *auth.Rules) {
 	i.mu.Lock()
 	for _, t := range i.topics {
 		if t.announced > 0 && (but == nil || !but.MaySubscribe(t.subject, "")) {
@@ -182,8 +183,8 @@ func (i *interest) tell(pool *bufferPool, a *audience, r *route, but *auth.Rules
 		}
 	}
 	i.mu.Unlock()
-	r.send(&a.lines)
-	a.lines.reset(pool)
+	r.Send(&a.lines)
+	a.lines.Reset(pool)
 }
 
 // leave forgets a peer.
@@ -198,7 +199,7 @@ func (i *interest) leave(r *route) {
 }
 
 // add appends the line that announces what is known of a topic, or withdraws it.
-func (a *audience) add(pool *bufferPool, t *topic) {
+func (a *audience) add(pool *transport.Engine, t *topic) {
 	if !a.carries(t.account.name) {
 		return
 	}
@@ -214,12 +215,12 @@ func (a *audience) add(pool *bufferPool, t *topic) {
 	if t.announced == 0 {
 		op.Verb = wire.RUnsub
 	}
-	a.lines.addLine(pool, op.Append(nil))
+	a.lines.AddLine(pool, op.Append(nil))
 }
 
 // withdrawQueues has the peers choose nobody on this node any more as a member of a queue group that
 // has members elsewhere, which the function reports. It may be called again when they have changed.
-func (i *interest) withdrawQueues(pool *bufferPool, elsewhere func(topicKey) bool) {
+func (i *interest) withdrawQueues(pool *transport.Engine, elsewhere func(topicKey) bool) {
 	i.mu.Lock()
 	for _, t := range i.topics {
 		if t.queue != "" {
@@ -232,7 +233,7 @@ func (i *interest) withdrawQueues(pool *bufferPool, elsewhere func(topicKey) boo
 }
 
 // reconsider does the same for one queue group.
-func (i *interest) reconsider(pool *bufferPool, key topicKey, elsewhere func(topicKey) bool) {
+func (i *interest) reconsider(pool *transport.Engine, key topicKey, elsewhere func(topicKey) bool) {
 	i.mu.Lock()
 	if t := i.topics[key]; t != nil {
 		t.withdrawn = elsewhere(key)

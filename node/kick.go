@@ -1,12 +1,16 @@
 package node
 
-import "fmt"
+import (
+	"fmt"
+
+	"shoal/node/transport"
+)
 
 // Disconnect ends the connection of a client. The error says that there is none of that number.
 func (n *Node) Disconnect(id uint64) error {
 	c, err := n.client(id)
 	if err == nil {
-		c.end(&ending{reason: reasonKicked})
+		c.End(&transport.Ending{Reason: transport.ReasonKicked})
 	}
 	return err
 }
@@ -23,7 +27,7 @@ func (n *Node) SendAway(id uint64) error {
 	}
 	info := n.infoFor(c, n.urls.get(c.web != nil), true)
 	info.LameDuck = true
-	c.sendLine(info.Append(nil))
+	c.SendLine(info.Append(nil))
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/node/transport"
 )
 
 // maxLameDuckStep is the longest time between the ends of two clients: few clients need not be
@@ -31,9 +32,9 @@ func (n *Node) LameDuck(ctx context.Context) error {
 		n.system.service.LeavesSoon()
 	}
 	n.log.Info("Entering lame duck mode, stop accepting new clients")
-	n.port.close()
+	n.port.Close()
 	n.webPort.close()
-	n.clients.refuse(&ending{reason: reasonServerShutdown})
+	n.clients.refuse(&transport.Ending{Reason: transport.ReasonServerShutdown})
 	if n.routeListener != nil {
 		n.withdraw(false)
 		n.members.setState(membership.LameDuck)
@@ -69,7 +70,7 @@ func (n *Node) closePaced(ctx context.Context, halts bool) {
 		if halts && ctx.Err() != nil {
 			return
 		}
-		c.end(&ending{reason: reasonServerShutdown})
+		c.End(&transport.Ending{Reason: transport.ReasonServerShutdown})
 	}
 }
 

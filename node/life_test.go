@@ -3,10 +3,8 @@ package node
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/transport"
 )
 
 func TestShutdownEndsClientsWithoutAWord(t *testing.T) {
@@ -318,73 +317,18 @@ func TestCutTogether(t *testing.T) {
 			t.Fatal(refused)
 		}
 		go func() {
-			defer n.wg.Done() // clients.add has counted it
+			defer n.engine.Goroutines.Done() // clients.add has counted it
 			c.conn.serve()
 		}()
 	}
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
-		n.clients.cut(&ending{reason: reasonServerShutdown})
+		n.clients.cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
 	}()
 	select {
 	case <-over:
 	case <-time.After(10 * time.Second):
 		t.Fatal("the first one waits for the second one")
 	}
-}
-
-// TestHear has what has come already cost a client nothing of the time for which it is heard when its node stops.
-func TestHear(t *testing.T) {
-	for _, secure := range []bool{false, true} {
-		n := startNode(t, Options{})
-		ours, theirs := tcpPair(t)
-		c := n.newClient(ours)
-		if secure {
-			pki := newPKI(t)
-			s := tls.Client(theirs, pki.client(""))
-			shaken := make(chan error, 1)
-			go func() { shaken <- s.Handshake() }()
-			o := pki.options(nil)
-			if err := c.secure(o, o.Config(), tls.Server); err != nil {
-				t.Fatal(err)
-			}
-			if err := <-shaken; err != nil {
-				t.Fatal(err)
-			}
-			theirs = s
-		}
-		if _, err := io.WriteString(theirs, "PING\r\n"); err != nil {
-			t.Fatal(err)
-		}
-		for _, want := range []struct {
-			text     string
-			min, max time.Duration
-		}{{"PING\r\n", 0, lingerTime / 2}, {"", lingerTime, lingerTime}} {
-			waited, err := c.hear()
-			got := string(c.in.unread())
-			if waited < want.min || waited > want.max || got != want.text || isTimeout(err) != (got == "") {
-				t.Errorf("waited %v for %q (%v), want %v", waited, got, err, want)
-			}
-			c.in.release()
-		}
-	}
-}
-
-// tcpPair returns the two ends of a TCP connection.
-func tcpPair(t testing.TB) (a, b net.Conn) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	if b, err = net.Dial("tcp", l.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	if a, err = l.Accept(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { a.Close(); b.Close() })
-	return a, b
 }

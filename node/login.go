@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -59,7 +60,7 @@ func (c *client) limitLogin(opts *Options) {
 	if !c.admitted {
 		end = time.Now().Add(timeout)
 	}
-	c.node.alarms.set(&c.login, end)
+	c.node.engine.Alarms.Set(&c.login, end)
 }
 
 // authenticator returns who decides about the client by those options, nil if it is let in.
@@ -103,12 +104,12 @@ func (c *client) logIn(w *work) error {
 		return tooManyClients
 	}
 	if c.home.Load() != home {
-		c.node.interest.announce(&c.node.buffers)
+		c.node.interest.announce(c.node.engine)
 	}
 	w.cache.forget()
 	w.cache.enter(c.home.Load())
 	w.parser.MaxPayload = c.maxPayload()
-	c.node.alarms.cancel(&c.login)
+	c.node.engine.Alarms.Cancel(&c.login)
 	return nil
 }
 
@@ -158,7 +159,7 @@ func (c *client) credentials() auth.Credentials {
 		Signature: o.Sig,
 		Nonce:     c.nonce,
 
-		Certificate:    c.certificate(),
+		Certificate:    c.Certificate(),
 		ConnectionType: c.connectionType(),
 	}
 	if c.web != nil {
@@ -170,7 +171,7 @@ func (c *client) credentials() auth.Credentials {
 // authenticate returns who the credentials belong to, or how the connection ends. Its address pays for
 // what is refused.
 func (c *client) authenticate(a Authenticator, credentials auth.Credentials) (*auth.Identity, error) {
-	attempt := c.node.failures.Attempt(c.ip(), credentials)
+	attempt := c.node.failures.Attempt(c.IP(), credentials)
 	credentials.Suspect = attempt.Suspect
 	var id *auth.Identity
 	hold, err := attempt.Try(a.Cost(credentials), func() (err error) {
@@ -190,10 +191,10 @@ func (c *client) become(id *auth.Identity) error {
 	setDefault(&name, GlobalAccount)
 	a := c.node.accounts.get(name)
 	if a == nil || !a.configured.Load() {
-		return &ending{
-			reason: reasonAuthFailure,
-			text:   wire.TextAuthorization,
-			err:    fmt.Errorf("user %q is of account %q, which there is not", id.User, name),
+		return &transport.Ending{
+			Reason: transport.ReasonAuthFailure,
+			Text:   wire.TextAuthorization,
+			Err:    fmt.Errorf("user %q is of account %q, which there is not", id.User, name),
 		}
 	}
 	if old := c.home.Load(); old != a {
@@ -215,8 +216,7 @@ func (c *client) become(id *auth.Identity) error {
 func (c *client) judge(after *Options) *account {
 	now, accounts := c.authenticator(after), &c.node.accounts
 	switch {
-	case !c.hasPin(c.tlsOptions(after)):
-		c.end(unpinned)
+	case c.EndUnpinned(c.tlsOptions(after)):
 		return nil
 	case c.presumed:
 		c.presumeAgain(after)
@@ -237,7 +237,7 @@ func (c *client) judge(after *Options) *account {
 			return home
 		}
 	}
-	c.end(&ending{reason: reasonCredentialsRevoked})
+	c.End(&transport.Ending{Reason: transport.ReasonCredentialsRevoked})
 	return nil
 }
 
@@ -249,7 +249,7 @@ func (c *client) renew(now Authenticator) *auth.Identity {
 		if renewed := now.Renew(id); renewed != nil || id.Proven() {
 			return renewed
 		}
-		credentials = &auth.Credentials{Certificate: c.certificate(), ConnectionType: c.connectionType()}
+		credentials = &auth.Credentials{Certificate: c.Certificate(), ConnectionType: c.connectionType()}
 	}
 	if now.Cost(*credentials) == auth.Hash {
 		return now.Renew(id)
@@ -281,7 +281,7 @@ func (c *client) keep(s *subscription) bool {
 		s.takeOut()
 		text := refusedSubscription(s.subject, s.queue) + fmt.Sprintf(" (sid %q)", s.sid)
 		c.log(slog.LevelError, text)
-		c.sendLine(wire.AppendErr(nil, text))
+		c.SendLine(wire.AppendErr(nil, text))
 	}
 	return false
 }
@@ -298,7 +298,7 @@ func (c *client) obey(rules *auth.Rules) {
 }
 
 // tooManyOfAccount is how clients end that are more than their account may have.
-var tooManyOfAccount = &ending{reason: reasonMaxAccountConnections, text: wire.TextMaxAccountConnections}
+var tooManyOfAccount = &transport.Ending{Reason: transport.ReasonMaxAccountConnections, Text: wire.TextMaxAccountConnections}
 
 // excludes reports whether n clients are too many.
 func (l *AccountLimits) excludes(n int64) bool {

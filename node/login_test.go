@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"shoal/node/auth"
+	"shoal/node/transport"
 )
 
 const authViolation = "-ERR 'Authorization Violation'\r\n"
@@ -258,7 +259,7 @@ func TestLateClient(t *testing.T) {
 	n := startNode(t, Options{})
 	sub := dial(t, n, quiet+"SUB a 1\r\n")
 	sub.sync()
-	n.clients.hold(&ending{reason: reasonServerShutdown})
+	n.clients.hold(&transport.Ending{Reason: transport.ReasonServerShutdown})
 	dial(t, n, quiet+"PUB a 2\r\nhi\r\n")
 	sub.want(message("a", "1", "hi"))
 }

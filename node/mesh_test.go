@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"testing"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // startMesh runs nodes that know only the first one of them, and waits until they are a full mesh.
@@ -214,7 +216,7 @@ func TestLostRouteIsMadeAgain(t *testing.T) {
 	for i, n := range nodes {
 		routes := n.routes.registered() // one may be lost already, by the node before
 		lost := routes[i%len(routes)]
-		lost.cut(&ending{reason: reasonRouteRemoved})
+		lost.Cut(&transport.Ending{Reason: transport.ReasonRouteRemoved})
 		eventually(t, "the route is lost", func() bool { return n.routes.inSlot(lost.peer().ID, soleSlot) != lost })
 	}
 	waitForMesh(t, nodes)

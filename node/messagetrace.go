@@ -144,7 +144,7 @@ func (c *conn) startTrace(a *account, kind int, name string, op *wire.Op) (t *tr
 	ingress := &traceIngress{
 		traceEvent: newTraceEvent("in"),
 		Kind:       kind,
-		ID:         c.id,
+		ID:         c.ID,
 		Name:       name,
 		Account:    a.name,
 		Subject:    string(op.Subject),

@@ -35,7 +35,7 @@ const (
 
 // lasting returns the connections to a peer that are old enough to count.
 func (t *routes) lasting(id string, now time.Time) []*route {
-	return slices.DeleteFunc(t.to(id), func(r *route) bool { return now.Sub(r.start) < lastingAfter })
+	return slices.DeleteFunc(t.to(id), func(r *route) bool { return now.Sub(r.Start) < lastingAfter })
 }
 
 // Pair is two members that are alive but have no route to each other, as the first one sees it.

@@ -38,7 +38,7 @@ func (n *Node) finishMoves(moves []move) {
 		}
 	}
 	changing.Unlock()
-	n.interest.announce(&n.buffers)
+	n.interest.announce(n.engine)
 }
 
 // join has a subscription be in another account, and in its old one as well until it is told to leave. The caller

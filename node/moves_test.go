@@ -74,7 +74,7 @@ func TestReloadMovesClients(t *testing.T) {
 	}
 	for _, c := range n.clients.all() {
 		if got := c.user() + " of " + c.home.Load().name; got != "guest of A" {
-			t.Errorf("client %d is %s", c.id, got)
+			t.Errorf("client %d is %s", c.ID, got)
 		}
 	}
 	for name, a := range n.accounts.all() {

@@ -69,7 +69,7 @@ func TestReloadAddsNoAuthUser(t *testing.T) {
 	}
 	for _, c := range n.clients.all() {
 		if got := c.user(); got != "guest" {
-			t.Errorf("client %d is %q, want the guest", c.id, got)
+			t.Errorf("client %d is %q, want the guest", c.ID, got)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestReloadEqualsLogin(t *testing.T) {
 				}
 				_, want, stays := who(n, logins[i])
 				stays = stays && (!proven[i] || want[1] == c.home.Load().name)
-				if gone := c.ending.Load() != nil; gone == stays {
+				if gone := c.Ending() != nil; gone == stays {
 					t.Errorf("from %q to %q: %q has gone: %v", before.name, after.name, logins[i], gone)
 				} else if got := [2]string{c.user(), c.home.Load().name}; stays && got != want {
 					t.Errorf("from %q to %q: %q is %q, want %q", before.name, after.name, logins[i], got, want)

@@ -16,6 +16,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/auth"
+	"shoal/node/transport"
 	"shoal/throttle"
 )
 
@@ -44,7 +45,6 @@ type Node struct {
 	reloading sync.Mutex
 
 	log   *slog.Logger
-	trace atomic.Bool
 	id    string
 	start time.Time
 	// name is what other servers know the node by: its configured name, or its ID. called is what people call it.
@@ -52,23 +52,20 @@ type Node struct {
 	called    atomic.Pointer[string]
 	dashboard atomic.Pointer[string] // its URL, nil or empty if there is none
 
-	port       *reservation            // for clients
+	port       *transport.Port         // for clients
 	webPort    *webPort                // nil if there are no WebSocket clients
 	advertised atomic.Pointer[address] // what INFO tells
 
 	accounts accounts
 	system   *SystemClient // nil if nothing is attached
 	clients  clients
-	alarms   *alarms
 
 	strangers     throttle.Lobby  // connections to the cluster port that have proved nothing yet
 	webRequests   throttle.Lobby  // connections to the WebSocket port that are not those of clients yet
 	strangerLines throttle.PerKey // what the log has of them
 
-	clientDoor, routeDoor door
-	short                 atomic.Bool     // no connection can be accepted without one of the spare descriptors
+	clientDoor, routeDoor transport.Acceptor
 	refusedLines          throttle.PerKey // what the log has of clients that are refused
-	lingering             atomic.Int64    // connections that were sent an error and are not closed yet
 
 	cluster       clusterName
 	routeListener net.Listener // nil if the node is to stay alone
@@ -93,15 +90,10 @@ type Node struct {
 	failure       atomic.Pointer[error] // why the node has stopped by itself
 	lasting       warnings              // about the server and its machine
 
-	buffers    bufferPool
 	works      sync.Pool // of *work
-	budget     pendingBudget
-	arrivals   arrivals
-	relieving  sync.Mutex // held by whoever looks for clients to cut because of that
 	cacheBytes atomic.Int64
 	cached     atomic.Int64 // subjects in all caches
 	seed       maphash.Seed
-	wideFanOut int
 	lastID     atomic.Uint64
 
 	firstPing, firstRoutePing time.Duration
@@ -114,17 +106,27 @@ type Node struct {
 	panics           mishaps
 	panicLogs        throttle.Rate
 
-	hearUntil        atomic.Int64 // when clients are heard no more that go on to send, in Unix nanoseconds; 0 is no limit
 	closed           closedClients
 	totalConnections atomic.Uint64
 
+	engine *transport.Engine
+	limits struct {
+		client, route, local atomic.Pointer[transport.Limits]
+	}
 	state state
-	wg    sync.WaitGroup // of all goroutines
 	done  chan struct{}
 }
 
 // New makes a node. It does nothing until it is started.
-func New(opts Options) (*Node, error) {
+func New(opts Options) (*Node, error) { return newNode(opts, tuning{}) }
+
+// tuning holds settings that only tests change. Zero values mean the defaults.
+type tuning struct {
+	wideFanOut int
+	maxPause   time.Duration
+}
+
+func newNode(opts Options, tune tuning) (*Node, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
@@ -138,14 +140,12 @@ func New(opts Options) (*Node, error) {
 		return nil, fmt.Errorf("create server ID: %w", err)
 	}
 	n := &Node{
-		start:      time.Now(),
-		log:        opts.Logger,
-		id:         id,
-		name:       opts.ServerName,
-		alarms:     newAlarms(),
-		seed:       maphash.MakeSeed(),
-		wideFanOut: wideFanOut,
-		failures:   auth.NewFailures(),
+		start:    time.Now(),
+		log:      opts.Logger,
+		id:       id,
+		name:     opts.ServerName,
+		seed:     maphash.MakeSeed(),
+		failures: auth.NewFailures(),
 
 		firstPing:      firstPing,
 		firstRoutePing: firstRoutePing,
@@ -156,7 +156,11 @@ func New(opts Options) (*Node, error) {
 		done:         make(chan struct{}),
 	}
 	n.opts.Store(&opts)
-	n.trace.Store(opts.Logger.Enabled(context.Background(), LevelTrace))
+	n.engine, err = transport.NewEngine(transport.Options{PendingBudget: opts.PendingBudget, WideFanOut: tune.wideFanOut, MaxPause: tune.maxPause}, n.clientConns)
+	if err != nil {
+		return nil, err
+	}
+	n.setLimits(&opts)
 	if n.name == "" {
 		n.name = id
 	}
@@ -164,8 +168,6 @@ func New(opts Options) (*Node, error) {
 	if err := n.accounts.init(n, &opts); err != nil {
 		return nil, err
 	}
-	n.budget.limit.Store(int64(opts.PendingBudget))
-	n.arrivals.init(&n.budget)
 	n.clients.init(opts.maxClients())
 	n.routes.init()
 	n.cluster.init(opts.Cluster.Name)
@@ -206,11 +208,11 @@ func (n *Node) Start(ctx context.Context) error {
 	running, stop := context.WithCancel(ctx)
 	n.state.set(stop)
 	alarms, stopAlarms := context.WithCancel(context.WithoutCancel(ctx))
-	n.wg.Go(func() { n.alarms.run(alarms) })
-	n.wg.Go(func() { n.history.run(running, n) })
+	n.engine.Goroutines.Go(func() { n.engine.Alarms.Run(alarms) })
+	n.engine.Goroutines.Go(func() { n.history.run(running, n) })
 	n.checkWarnings(time.Now())
-	n.wg.Go(func() { n.watchWarnings(running) })
-	n.wg.Go(func() {
+	n.engine.Goroutines.Go(func() { n.watchWarnings(running) })
+	n.engine.Goroutines.Go(func() {
 		defer stopAlarms()
 		<-running.Done()
 		n.windUp()
@@ -222,11 +224,11 @@ func (n *Node) Start(ctx context.Context) error {
 		}
 	}
 	if failed == nil {
-		listener, err := n.port.listen()
+		listener, err := n.port.Listen()
 		if err == nil {
-			n.wg.Go(func() { n.accept(running, listener, &n.clientDoor, "client", n.serve) })
+			n.engine.Goroutines.Go(func() { n.clientDoor.Run(running, n.engine.WithSpareFile(listener), n.log, "client", n.serve) })
 		} else if running.Err() == nil {
-			failed = fmt.Errorf("listen on %s: %w", n.port.addr, err)
+			failed = fmt.Errorf("listen on %s: %w", n.port.Addr, err)
 		}
 	}
 	if failed == nil && n.webPort != nil {
@@ -236,7 +238,7 @@ func (n *Node) Start(ctx context.Context) error {
 		stop()
 	}
 	go func() { // ends when everything else has; done is how others wait for it
-		n.wg.Wait()
+		n.engine.Goroutines.Wait()
 		close(n.done)
 	}()
 	if failed != nil {
@@ -253,7 +255,7 @@ func (n *Node) Start(ctx context.Context) error {
 	case t.HandshakeFirst && t.HandshakeDelay == 0:
 		n.log.Info("TLS required for client connections")
 		n.log.Warn("Clients that do not begin with the TLS handshake cannot connect")
-	case !t.hasCertificate():
+	case !t.HasCertificate():
 		n.log.Info("TLS for client connections is left to a proxy, as there is no certificate")
 	case t.AllowPlain:
 		n.log.Info("TLS available for client connections")
@@ -270,20 +272,20 @@ func (n *Node) Start(ctx context.Context) error {
 // listen takes the ports, and opens that for routes.
 func (n *Node) listen(ctx context.Context) error {
 	number := func(port int) string { return strconv.Itoa(max(port, 0)) }
-	port, err := reserve(ctx, n.options().Host, number(n.options().Port))
+	port, err := transport.Reserve(ctx, n.options().Host, number(n.options().Port))
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", net.JoinHostPort(n.options().Host, number(n.options().Port)), err)
 	}
 	webPort, err := n.reserveWebPort(ctx)
 	if err != nil {
-		port.close()
+		port.Close()
 		return &WebSocketListenError{err}
 	}
 	if cluster := &n.options().Cluster; cluster.Port != 0 {
 		addr := net.JoinHostPort(cluster.Host, number(cluster.Port))
 		n.routeListener, err = new(net.ListenConfig).Listen(ctx, "tcp", addr)
 		if err != nil {
-			port.close()
+			port.Close()
 			webPort.close()
 			return &ClusterListenError{fmt.Errorf("listen on %s: %w", addr, err)}
 		}
@@ -299,7 +301,7 @@ func (n *Node) startCluster(running context.Context) error {
 	opts := &n.options().Cluster
 	n.routeHost, n.routePort = opts.Host, n.routeListener.Addr().(*net.TCPAddr).Port
 	if opts.Advertise != "" {
-		host, port, _ := splitAdvertised(opts.Advertise) // was validated
+		host, port, _ := transport.SplitAdvertised(opts.Advertise) // was validated
 		n.routeHost = host
 		if port != 0 {
 			n.routePort = port
@@ -321,7 +323,7 @@ func (n *Node) startCluster(running context.Context) error {
 	if !opts.NoGossip {
 		switch err := n.members.start(running); {
 		case err == nil:
-			n.wg.Go(func() { n.members.run(running) })
+			n.engine.Goroutines.Go(func() { n.members.run(running) })
 		case len(opts.Join) > 0:
 			return fmt.Errorf("gossip: %w", err)
 		default:
@@ -331,10 +333,10 @@ func (n *Node) startCluster(running context.Context) error {
 	if text := n.openPort(n.routeListener.Addr().(*net.TCPAddr)); text != "" {
 		n.log.Warn(text)
 	}
-	n.wg.Go(func() { n.peerLog.run(running) })
-	n.wg.Go(func() { n.urls.run(running) })
-	n.wg.Go(func() { n.acceptRoutes(running) })
-	n.wg.Go(func() { n.dialAll(running) })
+	n.engine.Goroutines.Go(func() { n.peerLog.run(running) })
+	n.engine.Goroutines.Go(func() { n.urls.run(running) })
+	n.engine.Goroutines.Go(func() { n.acceptRoutes(running) })
+	n.engine.Goroutines.Go(func() { n.dialAll(running) })
 	n.readiness.wait(running, opts.ReadyTimeout)
 	n.members.setState(membership.Active)
 	return nil
@@ -347,9 +349,9 @@ func (n *Node) clusterPort() int { return n.routeListener.Addr().(*net.TCPAddr).
 // routes are closed when the last client has gone, so that what clients sent until then arrives.
 func (n *Node) windUp() {
 	n.drain.allow(false)
-	n.port.close()
+	n.port.Close()
 	n.webPort.close()
-	why := &ending{reason: reasonServerShutdown}
+	why := &transport.Ending{Reason: transport.ReasonServerShutdown}
 	if n.routeListener != nil {
 		n.routeListener.Close()
 		n.withdraw(true)
@@ -394,7 +396,7 @@ func (n *Node) Err() error {
 // withdraw tells the peers that no client should come here any more, nor any request for a queue
 // group; and if leaving, not to look for this node again.
 func (n *Node) withdraw(leaving bool) {
-	n.interest.withdrawQueues(&n.buffers, n.hasMembersElsewhere)
+	n.interest.withdrawQueues(n.engine, n.hasMembersElsewhere)
 	info := n.routeInfo(nil)
 	info.LameDuck = true
 	info.Shoal.Leaving = leaving
@@ -420,15 +422,15 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	}
 	if end, ok := ctx.Deadline(); ok {
 		// The rest is for the peers to get what clients have said.
-		n.hearUntil.Store(time.Now().Add(time.Until(end) * 2 / 3).UnixNano())
+		n.engine.SetReadRestDeadline(time.Now().Add(time.Until(end) * 2 / 3))
 	}
 	stop()
 	select {
 	case <-n.done:
 		return nil
 	case <-ctx.Done():
-		n.clients.cut(&ending{reason: reasonServerShutdown})
-		n.routes.cut(&ending{reason: reasonServerShutdown})
+		n.clients.cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
+		n.routes.cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
 		<-n.done
 		return ctx.Err()
 	}
@@ -445,7 +447,7 @@ func (n *Node) Addr() net.Addr {
 	if n.port == nil {
 		return nil
 	}
-	return n.port.addr
+	return n.port.Addr
 }
 
 // ClusterAddr returns the address of the listener for routes, or nil if there is none.
@@ -458,7 +460,7 @@ func (n *Node) ClusterAddr() net.Addr {
 
 // listening returns the configured host with the actual port.
 func (n *Node) listening() string {
-	return net.JoinHostPort(n.options().Host, strconv.Itoa(n.port.addr.Port))
+	return net.JoinHostPort(n.options().Host, strconv.Itoa(n.port.Addr.Port))
 }
 
 // ClientURL returns a URL under which a client on the same machine reaches the node, such as
@@ -468,10 +470,10 @@ func (n *Node) ClientURL() string {
 		return ""
 	}
 	scheme := "nats://"
-	if t := n.options().TLS; t != nil && t.hasCertificate() {
+	if t := n.options().TLS; t != nil && t.HasCertificate() {
 		scheme = "tls://"
 	}
-	return scheme + nearby(n.port.addr)
+	return scheme + nearby(n.port.Addr)
 }
 
 // nearby returns the host:port under which programs on the same machine reach a listener.

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"shoal/node/certs"
+	"shoal/node/transport"
 )
 
 // Version is the version of shoal.
@@ -38,9 +41,6 @@ const (
 	// DefaultMaxClosedClients take a few megabytes.
 	DefaultMaxClosedClients = 10000
 )
-
-// RandomPort as a port lets the kernel choose a free one.
-const RandomPort = -1
 
 // Options configure a [Node]. The zero value of every field means its default, so that
 // Options{} describes a usable node on 0.0.0.0:4222.
@@ -153,7 +153,7 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.PingInterval, DefaultPingInterval)
 	setDefault(&o.MaxPingsOut, DefaultMaxPingsOut)
 	if o.TLS != nil {
-		setDefault(&o.AuthTimeout, o.TLS.timeout()+time.Second)
+		setDefault(&o.AuthTimeout, o.TLS.HandshakeTimeout()+time.Second)
 	}
 	setDefault(&o.AuthTimeout, DefaultAuthTimeout)
 	setDefault(&o.SystemAccount, SystemAccount)
@@ -167,9 +167,6 @@ func (o Options) withDefaults() Options {
 	}
 	return o
 }
-
-// crowded is the number of waiting bytes above which publishers to a connection are slowed down in any case.
-func (o *Options) crowded() int { return o.MaxPending / 4 * 3 }
 
 func setDefault[T comparable](field *T, value T) {
 	var zero T
@@ -186,7 +183,7 @@ func (o Options) Validate() error {
 		return err
 	}
 	if o.ClientAdvertise != "" {
-		if _, _, err := splitAdvertised(o.ClientAdvertise); err != nil {
+		if _, _, err := transport.SplitAdvertised(o.ClientAdvertise); err != nil {
 			return fmt.Errorf("client_advertise: %w", err)
 		}
 	}
@@ -219,7 +216,7 @@ func (o Options) Validate() error {
 		return fmt.Errorf("max_payload: %d exceeds max_pending (%d)", o.MaxPayload, o.MaxPending)
 	}
 	if o.TLS != nil {
-		if err := o.TLS.validate(); err != nil {
+		if err := o.TLS.Validate(); err != nil {
 			return fmt.Errorf("tls: %w", err)
 		}
 	}
@@ -237,4 +234,21 @@ func validPort(name string, port int) error {
 		return fmt.Errorf("%s: %d is not a port, use 1 to 65535, or -1 for a random one", name, port)
 	}
 	return nil
+}
+
+// NewTLSOptions returns the options for what was loaded from files: by [certs.Load] for clients, by
+// [certs.LoadMutual] for a cluster.
+func NewTLSOptions(s *certs.Source) *TLSOptions {
+	f := s.Files()
+	return &TLSOptions{
+		Config:         s.Config,
+		Timeout:        f.Timeout,
+		HandshakeFirst: f.HandshakeFirst,
+		HandshakeDelay: f.HandshakeDelay,
+		AllowPlain:     f.AllowPlain,
+		MapUser:        f.VerifyAndMap,
+		CheckKnownURLs: f.CheckKnownURLs,
+		PinnedCerts:    s.Pins(),
+		RateLimit:      f.RateLimit,
+	}
 }

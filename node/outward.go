@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/node/transport"
 )
 
 // outwardTime bounds the search for the address that leads to peers.
@@ -41,7 +42,7 @@ func outward(ctx context.Context, o *ClusterOptions) (host string, ok bool) {
 	if len(loopback) > 0 && len(loopback) == len(hosts) {
 		return loopback[0], true
 	}
-	host = ReachableHosts(o.Host)[0]
+	host = transport.ReachableHosts(o.Host)[0]
 	return host, !isLoopback(host)
 }
 

@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"shoal/membership"
+	"shoal/node/transport"
 )
 
 // TestUnreachable has nodes that listen on this machine alone join others, here and elsewhere.
 func TestUnreachable(t *testing.T) {
-	reachable := ReachableHosts("0.0.0.0")[0]
+	reachable := transport.ReachableHosts("0.0.0.0")[0]
 	if isLoopback(reachable) {
 		t.Skip("this machine has only loopback addresses")
 	}
@@ -29,7 +30,7 @@ func TestUnreachable(t *testing.T) {
 }
 
 func TestOutward(t *testing.T) {
-	reachable := ReachableHosts("0.0.0.0")[0]
+	reachable := transport.ReachableHosts("0.0.0.0")[0]
 	if ip := netip.MustParseAddr(reachable); ip.IsLoopback() {
 		t.Skip("this machine has only loopback addresses")
 	}

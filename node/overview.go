@@ -115,10 +115,10 @@ func (n *Node) figures(q figuresQuery) *Figures {
 			at[id] = i
 			f.Routes = append(f.Routes, RouteFigure{To: id, RTT: milliseconds(r.liveness.roundTrip())})
 		}
-		rate := n.history.ofRoute(r.id)
+		rate := n.history.ofRoute(r.ID)
 		f.Routes[i].Msgs += rate.msgs
 		f.Routes[i].Bytes += rate.bytes
-		f.Routes[i].Pend += r.out.waiting()
+		f.Routes[i].Pend += r.State().Pending
 	}
 	return f
 }

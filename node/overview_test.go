@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // sample has nodes take a sample as if it were later.
@@ -104,7 +106,7 @@ func TestOverviewHasWhoIsMissing(t *testing.T) {
 	nodes := startMesh(t, 2)
 	nodes[1].peerLog.wake()
 	eventually(t, "n1 has met n0", func() bool { return nodes[1].peerLog.nameOf(nodes[0].ID()) != "" })
-	nodes[0].routes.cut(&ending{reason: reasonClientClosed})
+	nodes[0].routes.cut(&transport.Ending{Reason: transport.ReasonClientClosed})
 	eventually(t, "n0 is missing", func() bool {
 		list := nodes[1].Overview(t.Context(), false)
 		return len(list) == 2 && list[0].Name == "n0" && list[0].Liveness == noRoute && list[0].Since != 0 && list[0].Figures == nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -24,7 +25,8 @@ import (
 // other files. If they take a lock, defer releases it. What batches leave to others, abandon puts right.
 var contained = []string{
 	// from the socket to an operation
-	"node/reader.go", "node/inbound.go", "node/socket.go", "node/secured.go", "node/frames.go", "node/compression.go", "node/conclude.go",
+	"transport/read.go", "transport/inbound.go", "transport/socket.go", "transport/secured.go", "transport/frames.go",
+	"transport/codec.go", "transport/tls.go", "transport/close.go", "node/reader.go", "node/compression.go", "node/conclude.go",
 	"node/proxyprotocol.go", "node/handshaketls.go", "node/routetls.go", "node/accept.go", "node/panics.go",
 	// what it asks for
 	"node/client.go", "node/browser.go", "node/route.go", "node/handshake.go", "node/challenge.go", "node/duplicate.go", "node/name.go", "node/gossip.go", "node/remote.go",
@@ -34,7 +36,7 @@ var contained = []string{
 	"node/cache.go", "node/cachelimits.go", "node/choose.go", "node/group.go", "node/peergroup.go", "node/imports.go",
 	"auth/rules.go", "auth/patterns.go", "subjects/subject.go", "subjects/transform.go", "subjects/overlap.go",
 	// rendering it
-	"node/batch.go", "node/stream.go", "node/holes.go",
+	"node/batch.go", "transport/stream.go", "node/holes.go",
 }
 
 // guard calls a function that reads from the connection, and returns a panic in it as the end of the connection,
@@ -89,7 +91,7 @@ func (c *conn) endByPanic(panicked any, stack []byte) error {
 		c.current = nil // nobody uses it again
 		w.abandon()
 	}
-	return &ending{reason: reasonPanic, text: wire.TextInternal}
+	return &transport.Ending{Reason: transport.ReasonPanic, Text: wire.TextInternal}
 }
 
 // abandon drops what a batch has rendered and not sent, so that nobody gets half a message. Nobody waits any more

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"shoal/node/transport"
 )
 
 // logBuffer is a log that a test reads.
@@ -120,7 +122,7 @@ func TestPanicGoesOn(t *testing.T) {
 		"an unknown file": func() error { panic("x") },
 		"the index":       func() error { n.accounts.global.index.All(nil); return nil },
 		"the accounts":    func() error { (*account)(nil).insert(nil); return nil },
-		"sending":         func() error { new(conn).send(&stream{buf: []byte("x")}); return nil },
+		"sending":         func() error { new(conn).Send(&transport.Buffer{Data: []byte("x")}); return nil },
 	} {
 		func() {
 			defer func() {
@@ -144,7 +146,7 @@ func TestContainedFiles(t *testing.T) {
 	lock := regexp.MustCompile(`(?m)^\s*(\S+)\.(R?)Lock\(\)\n\s*(.*)$`)
 	for _, name := range contained {
 		dir, file := filepath.Split(name)
-		text, err := os.ReadFile(filepath.Join(map[string]string{"node/": ".", "auth/": "auth", "subjects/": "../subjects"}[dir], file))
+		text, err := os.ReadFile(filepath.Join(map[string]string{"node/": ".", "auth/": "auth", "transport/": "transport", "subjects/": "../subjects"}[dir], file))
 		if err != nil {
 			t.Error(err)
 		}

@@ -257,7 +257,7 @@ func (r *route) silentSince(before time.Time, m *membership.Member) time.Time {
 	if m != nil && m.Liveness != membership.Alive {
 		doubted = earlier(doubted, m.Since)
 	}
-	heard := time.Unix(0, r.heard.Load()) // parts of a large message count as well
+	heard := time.Unix(0, r.State().LastInput) // parts of a large message count as well
 	switch {
 	case doubted.IsZero() || !heard.Before(doubted):
 		return time.Time{}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/node/transport"
 )
 
 // TestPeerLog follows one server through an incident, as gossip and its route tell of it.
@@ -21,6 +22,7 @@ func TestPeerLog(t *testing.T) {
 		return map[string]*membership.Member{r.peer().ID: {ID: r.peer().ID, Liveness: l, Since: began.Add(since)}}
 	}
 	name, at := *r.label.Load(), r.hostport()
+	input := transport.Sender{From: &r.Conn}
 	var l peerLog
 	l.init(n)
 	for _, step := range []struct {
@@ -45,9 +47,9 @@ func TestPeerLog(t *testing.T) {
 		{"the route is lost", 6 * time.Hour, gone, nil, ""},
 		{"and does not come back", 6*time.Hour + 7*time.Second, gone, nil, "Server " + name + " has stopped or failed (" + at + "), no answer for 7.0 s"},
 	} {
-		r.heard.Store(began.UnixNano())
+		input.Stamp(began.UnixNano())
 		if step.want != "" && strings.Contains(step.want, "back") {
-			r.heard.Store(began.Add(step.after).UnixNano())
+			input.Stamp(began.Add(step.after).UnixNano())
 		}
 		var texts []string
 		for _, line := range *l.compare(step.routes, step.members, began.Add(step.after)) {

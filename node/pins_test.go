@@ -10,6 +10,7 @@ import (
 
 	"shoal/node/certs"
 	"shoal/node/certs/certtest"
+	"shoal/node/transport"
 )
 
 // pinning has clients present one of those certificates.
@@ -61,7 +62,7 @@ func TestReloadEndsClientsWithoutPin(t *testing.T) {
 		c.sync()
 	}
 	for _, c := range n.closed.all() {
-		if !strings.HasPrefix(c.Reason, string(reasonTLSHandshake)) {
+		if !strings.HasPrefix(c.Reason, string(transport.ReasonTLSHandshake)) {
 			t.Errorf("client %d has ended because of %q", c.ID, c.Reason)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -33,7 +34,7 @@ type pool struct {
 func (l *link) first() *route {
 	var first *route
 	for _, r := range l.routes {
-		if first == nil || r.id < first.id {
+		if first == nil || r.ID < first.ID {
 			first = r
 		}
 	}
@@ -90,7 +91,9 @@ func (r *route) place() error {
 	return nil
 }
 
-func refusal(text string) error { return &ending{reason: reasonProtocol, text: text} }
+func refusal(text string) error {
+	return &transport.Ending{Reason: transport.ReasonProtocol, Text: text}
+}
 
 // fillPool has the connections of a pool dialled, of which r is the first that this node has made.
 func (t *routes) fillPool(r *route) {
@@ -170,5 +173,5 @@ func (r *route) dedicatedAccount() []byte {
 // acknowledge answers a peer that gives an account a connection of its own.
 func (r *route) acknowledge(info *wire.ServerInfo) {
 	info.RouteAccount = ""
-	r.sendLine(info.Append(nil))
+	r.SendLine(info.Append(nil))
 }

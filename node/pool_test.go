@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"shoal/node/transport"
 )
 
 func TestAccountIndex(t *testing.T) {
@@ -107,7 +109,7 @@ func TestPooledAndCompressed(t *testing.T) {
 	send()
 	// A connection of a pool that is lost is made again.
 	lost := nodes[0].routes.registered()[0]
-	lost.cut(&ending{reason: reasonRouteRemoved})
+	lost.Cut(&transport.Ending{Reason: transport.ReasonRouteRemoved})
 	eventually(t, "the connection has ended", func() bool {
 		for _, r := range nodes[0].routes.registered() {
 			if r == lost {

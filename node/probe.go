@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // probeTime is how long a route that is under suspicion may take to answer.
@@ -32,7 +34,7 @@ const (
 
 // reach returns what TCP knows of the peer. Whoever hangs is reachable: his system still acknowledges.
 func (r *route) reach() reach {
-	repeats, silence := r.sock.unacknowledged()
+	repeats, silence := r.Unacknowledged()
 	switch {
 	case repeats == 0:
 		return reachable
@@ -48,7 +50,7 @@ var errOutOfReach = errors.New("nothing gets through to it")
 // giveUp cuts a route to a peer that is out of reach.
 func (r *route) giveUp() {
 	if r.reach() == unreachable {
-		r.endStale(r.cut, errOutOfReach) // it cannot be told
+		r.endStale(r.Cut, errOutOfReach) // it cannot be told
 	}
 }
 
@@ -59,7 +61,7 @@ func (r *route) getsOn(reach reach, now time.Time) bool {
 
 // probe closes a route unless it answers a PING in time. To one that gets on slowly it gives more time.
 type probe struct {
-	alarm alarm
+	alarm transport.Alarm
 
 	mu    sync.Mutex // guards the rest
 	sent  time.Time  // when the PING was sent
@@ -79,13 +81,13 @@ func (r *route) probe(within time.Duration) {
 	switch {
 	case p.until.IsZero() || pongs != p.pongs:
 		p.sent, p.until, p.pongs = now, until, pongs
-		r.sendLine(pingLine)
+		r.SendLine(pingLine)
 	case until.Before(p.until):
 		p.until = until
 	default:
 		return
 	}
-	r.node.alarms.set(&p.alarm, p.until)
+	r.node.engine.Alarms.Set(&p.alarm, p.until)
 }
 
 // checkProbe is the alarm.
@@ -109,9 +111,9 @@ func (r *route) checkProbe(now time.Time) time.Time {
 	took := now.Sub(p.sent).Round(time.Millisecond)
 	p.mu.Unlock()
 	if reach == unreachable {
-		r.endStale(r.cut, errOutOfReach) // it cannot be told
+		r.endStale(r.Cut, errOutOfReach) // it cannot be told
 	} else {
-		r.endStale(r.end, fmt.Errorf("no answer for %v", took))
+		r.endStale(r.End, fmt.Errorf("no answer for %v", took))
 	}
 	return time.Time{}
 }

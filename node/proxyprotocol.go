@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // The PROXY protocol: what a proxy sends ahead of the bytes of a client, to tell where these come from. The
@@ -115,31 +117,30 @@ func parseProxyHead(b []byte) (size int, from netip.AddrPort, err error) {
 	return size, from, nil
 }
 
-// throughProxy reads what a proxy may send ahead of a new client. Whoever sends something else has come
+// readProxyHeader reads what a proxy may send ahead of a new client. Whoever sends something else has come
 // without one.
-func (c *client) throughProxy() error {
+func (c *client) readProxyHeader() error {
 	deadline := time.Now().Add(proxyTime)
 	for {
-		size, from, err := parseProxy(c.in.unread())
+		size, from, err := parseProxy(c.Unread())
 		switch {
 		case err == nil:
-			c.in.advance(size)
+			c.Advance(size)
 			if from.IsValid() {
-				addr := from.String()
-				c.proxied.Store(&addr)
+				c.SetRemoteAddr(from.String())
 			}
 			return nil
 		case err == errDirect:
 			return nil
 		case err != errIncomplete:
-			return &ending{reason: reasonProtocol, err: err}
+			return &transport.Ending{Reason: transport.ReasonProtocol, Err: err}
 		}
-		had := len(c.in.unread())
-		if err := c.awaitMore(time.Until(deadline)); err != nil {
+		had := len(c.Unread())
+		if err := c.Await(time.Until(deadline)); err != nil {
 			return err
 		}
-		if len(c.in.unread()) == had {
-			return &ending{reason: reasonProtocol, err: fmt.Errorf("%w after %v", err, proxyTime)}
+		if len(c.Unread()) == had {
+			return &transport.Ending{Reason: transport.ReasonProtocol, Err: fmt.Errorf("%w after %v", err, proxyTime)}
 		}
 	}
 }

@@ -135,7 +135,7 @@ func TestThroughProxy(t *testing.T) {
 			}
 			p.want("PONG\r\n")
 			c := n.clients.all()[0]
-			if ip, port := c.from(); ip != want.Addr().String() || port != int(want.Port()) {
+			if ip, port := c.HostPort(); ip != want.Addr().String() || port != int(want.Port()) {
 				t.Errorf("%s: it is shown with %s and %d, want %s", tt.name, ip, port, want)
 			}
 			if addr := c.LogValue().Group()[0].Value.String(); addr != want.String() {
@@ -181,7 +181,7 @@ func TestThroughProxyWithTLS(t *testing.T) {
 				}
 			}
 			asPeer(t, secure, quiet).sync()
-			if ip, _ := n.clients.all()[0].from(); ip != "192.0.2.7" {
+			if ip, _ := n.clients.all()[0].HostPort(); ip != "192.0.2.7" {
 				t.Errorf("the client is at %s", ip)
 			}
 		})
@@ -196,7 +196,7 @@ func TestSilentProxy(t *testing.T) {
 	p := asPeer(t, nc, "PROXY TCP4 ")
 	eventually(t, "the client is there", func() bool { return n.clients.count() == 1 })
 	c := n.clients.all()[0]
-	c.sock.nc.SetReadDeadline(time.Unix(1, 0)) // as if the time were up
+	c.Wake() // as if the time were up
 	p.wantEnd("")
 	eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
 

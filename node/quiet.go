@@ -38,7 +38,7 @@ func (q *quietRoutes) try(n *Node, now time.Time) {
 	}
 	if quietest != nil {
 		quietest.tried = now
-		quietest.sendLine(pingLine)
+		quietest.SendLine(pingLine)
 	}
 }
 
@@ -46,6 +46,6 @@ func (q *quietRoutes) try(n *Node, now time.Time) {
 // peers that do not gossip, as nobody else watches over them. When the route is closed does not depend on it.
 func (r *route) pingQuiet(now time.Time) {
 	if now.UnixNano()-r.lastIn.Load() >= int64(r.node.quietRoute) && r.liveness.ask(now) {
-		r.sendLine(pingLine)
+		r.SendLine(pingLine)
 	}
 }

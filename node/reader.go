@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -44,7 +45,7 @@ func (c *conn) serve() {
 	err := c.guard(c.readAll)
 	switch err {
 	case errRested:
-		c.node.wg.Go(c.serve)
+		c.node.engine.Goroutines.Go(c.serve)
 		return
 	case errHandedOver:
 		c.handler.(*route).handOver()
@@ -57,15 +58,10 @@ func (c *conn) readAll() error {
 	for {
 		if c.early {
 			c.early = false
-		} else if err := c.read(); err != nil {
-			if !isTimeout(err) || !c.wake() {
-				return err
-			}
-			if came, err := c.listen(); err != nil {
-				return err
-			} else if !came {
-				return errRested
-			}
+		} else if err := c.Fill(c.want()); err == transport.ErrWoken {
+			return errRested
+		} else if err != nil {
+			return err
 		}
 		if err := c.carryOut(); err != nil {
 			return err
@@ -76,19 +72,9 @@ func (c *conn) readAll() error {
 	}
 }
 
-// read waits for more, and for memory if it is the rest of a large message.
-func (c *conn) read() error {
-	if len(c.in.unread()) >= largeArrival && !c.hasRoom && !c.isRoute {
-		if err := c.makeRoom(); err != nil {
-			return err
-		}
-	}
-	return c.in.fill()
-}
-
 // carryOut carries out what was read, as one batch.
 func (c *conn) carryOut() error {
-	if err := c.handler.admit(c.in.unread()); err != nil {
+	if err := c.handler.admit(c.Unread()); err != nil {
 		return err
 	}
 	defer c.batches.leave(c.batches.enter())
@@ -96,7 +82,7 @@ func (c *conn) carryOut() error {
 	if !c.isRoute {
 		c.follow(w)
 	}
-	for b := c.in.unread(); len(b) > 0; b = c.in.unread() {
+	for b := c.Unread(); len(b) > 0; b = c.Unread() {
 		n, err := w.parser.Next(b)
 		if err != nil {
 			return err
@@ -107,7 +93,7 @@ func (c *conn) carryOut() error {
 		if err := c.handler.handle(w, &w.parser.Op); err != nil {
 			return err
 		}
-		c.in.advance(n)
+		c.Advance(n)
 		w.consumed += n
 		if f := w.interrupt; f != nil {
 			w.interrupt = nil
@@ -117,7 +103,7 @@ func (c *conn) carryOut() error {
 		}
 		if w.batch.full {
 			c.finish(w)
-			if e := c.ending.Load(); e != nil && !c.hearing {
+			if e := c.Ending(); e != nil && !c.hearing {
 				return e // a long batch must not hold up a shutdown
 			}
 		}
@@ -158,14 +144,8 @@ func (c *conn) rest() {
 	}
 	if last := c.lastIn.Load(); last != c.restedAt {
 		c.restedAt = last
-		c.sock.nc.SetReadDeadline(time.Unix(1, 0)) // wakes the reader
+		c.Wake()
 	}
-}
-
-// wake makes a reader whose wait was ended wait again, unless the connection is to end.
-func (c *conn) wake() bool {
-	c.sock.nc.SetReadDeadline(time.Time{})
-	return c.ending.Load() == nil // end sets the reason before the deadline
 }
 
 // resume returns what the reader needs to go on after it has waited.
@@ -203,8 +183,7 @@ func (c *conn) pause() {
 // waits a little before it takes more from its own client.
 func (c *conn) finish(w *work) {
 	now := time.Now().UnixNano()
-	c.heard.Store(now)
-	w.batch.gathering.now = now
+	w.batch.sender.Stamp(now)
 	c.count(w)
 	w.batch.flush()
 	w.cache.flushed()
@@ -212,16 +191,28 @@ func (c *conn) finish(w *work) {
 		c.lastIn.Store(now)
 		w.active = false
 	}
-	if c.hasRoom && w.consumed > 0 { // the message has arrived
-		c.in.shrink()
-		c.leaveRoom()
+	w.batch.sender.Finish(w.consumed, w.batch.routed)
+	w.consumed, w.batch.routed = 0, 0
+}
+
+// want returns the size of the operation that is arriving, or 0 if that is unknown.
+func (c *conn) want() int {
+	if c.current == nil {
+		return 0
 	}
-	// A route is never held up: that would slow down everybody for the sake of one.
-	if c.node.crowded(w.batch.waiting) && !c.node.options().NoFastProducerStall && !c.isRoute {
-		c.stalls.Add(1)
-		c.in.shrink()
-		w.batch.stall(w.consumed)
-	}
-	w.batch.waiting, w.batch.routed, w.batch.crowded = 0, 0, nil
-	w.consumed = 0
+	return c.current.parser.Want()
+}
+
+// owner receives the callbacks of the transport. It keeps them out of the session's exported methods.
+type owner struct{ c *conn }
+
+func (o owner) Idle() { o.c.pause() }
+
+func (o owner) Sending(b []byte) { o.c.traceOut(b) }
+
+func (o owner) Silent() { o.c.endStale(o.c.End, nil) }
+
+func (o owner) Slow() {
+	o.c.node.slowConsumers.count(o.c)
+	o.c.home.Load().slowConsumers.Add(1)
 }

@@ -12,6 +12,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/auth"
+	"shoal/node/transport"
 )
 
 // Reload has the node be configured by opts from now on, while it serves. Options that cannot be changed
@@ -49,15 +50,14 @@ func (n *Node) Reload(ctx context.Context, opts Options) error {
 		inherit(opts.WebSocket.Authenticator, old.WebSocket.Authenticator)
 	}
 	n.judgeAgain(old, &opts, compiled)
-	n.trace.Store(n.log.Enabled(ctx, LevelTrace))
-	n.budget.limit.Store(int64(opts.PendingBudget))
+	n.setLimits(&opts)
 	if p := opts.Cluster.Permissions; !reflect.DeepEqual(p, old.Cluster.Permissions) {
 		n.permitRoutes(p)
 	}
 	n.clients.limit(opts.maxClients())
 	for _, c := range n.clients.all() {
 		if interval := c.pingInterval(&opts); interval < c.pingInterval(old) && c.begun.Load() {
-			n.alarms.set(&c.ping, time.Now().Add(interval))
+			n.engine.Alarms.Set(&c.ping, time.Now().Add(interval))
 		}
 	}
 	if opts.ClientAdvertise != old.ClientAdvertise {
@@ -85,7 +85,7 @@ func (n *Node) SetPendingBudget(bytes int) {
 	opts := *n.options()
 	opts.PendingBudget = bytes
 	n.opts.Store(&opts)
-	n.budget.limit.Store(int64(bytes))
+	n.setLimits(&opts)
 }
 
 // mayBecome returns an error if what other says cannot be had without a new start.
@@ -160,7 +160,7 @@ func (n *Node) judgeAgain(old, opts *Options, compiled map[string]*terms) {
 		}
 		if numbers[home]++; home.terms.Load().limits.excludes(numbers[home]) {
 			ended++
-			c.end(tooManyOfAccount)
+			c.End(tooManyOfAccount)
 			continue
 		}
 		moving := home != c.home.Load()
@@ -178,7 +178,7 @@ func (n *Node) judgeAgain(old, opts *Options, compiled map[string]*terms) {
 		}
 	}
 	// Peers have to know before anybody publishes there; those of a node that drains choose others.
-	n.interest.withdrawQueues(&n.buffers, func(key topicKey) bool { return n.sendsAway() && n.hasMembersElsewhere(key) })
+	n.interest.withdrawQueues(n.engine, func(key topicKey) bool { return n.sendsAway() && n.hasMembersElsewhere(key) })
 	for _, m := range moves {
 		m.begin()
 	}
@@ -218,7 +218,7 @@ func (n *Node) reloadCluster(ctx context.Context, old, opts *ClusterOptions) {
 		n.targets.unconfigure(addr)
 		for _, r := range n.routes.everyone() {
 			if r.attempt != nil && r.attempt.configured && r.attempt.addr == addr {
-				r.end(&ending{reason: reasonRouteRemoved})
+				r.End(&transport.Ending{Reason: transport.ReasonRouteRemoved})
 			}
 		}
 	}
@@ -231,11 +231,10 @@ func (n *Node) reloadCluster(ctx context.Context, old, opts *ClusterOptions) {
 	for _, r := range n.routes.everyone() {
 		switch {
 		case agreed:
-			r.end(&ending{reason: reasonRouteRemoved})
-		case !r.hasPin(opts.TLS):
-			r.end(unpinned)
+			r.End(&transport.Ending{Reason: transport.ReasonRouteRemoved})
+		case r.EndUnpinned(opts.TLS):
 		case secret && r.attempt == nil:
-			r.end(&ending{reason: reasonAuthFailure})
+			r.End(&transport.Ending{Reason: transport.ReasonAuthFailure})
 		}
 	}
 	c := n.members.cluster.Load()

@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 
+	"shoal/node/transport"
 	"shoal/subjects"
 	"shoal/wire"
 )
@@ -74,7 +75,7 @@ func (r *route) removeInterest(op *wire.Op) {
 	if s := r.subs.get([]byte(remoteSID(op))); s != nil {
 		r.endSubscription(s)
 		if n := r.node; s.queue != "" && n.sendsAway() {
-			n.interest.reconsider(&n.buffers, topicKey{s.account.Load(), s.subject, s.queue}, n.hasMembersElsewhere)
+			n.interest.reconsider(n.engine, topicKey{s.account.Load(), s.subject, s.queue}, n.hasMembersElsewhere)
 		}
 	}
 }
@@ -131,7 +132,7 @@ func (r *route) deliver(w *work, op *wire.Op) {
 func (r *route) bounce(w *work, op *wire.Op) {
 	n := r.node
 	w.batch.flushPart()
-	n.interest.announce(&n.buffers)
+	n.interest.announce(n.engine)
 	w.cache.index.Match(op.Subject, &w.cache.result)
 	type share struct {
 		to     *conn
@@ -164,7 +165,10 @@ func (r *route) bounce(w *work, op *wire.Op) {
 			}
 		}
 		w.cache.routed.sent(1, len(again.Payload))
-		s.to.send(&stream{buf: again.Append(nil), msgs: 1, bytes: uint64(len(again.Payload))})
+		var buf transport.Buffer
+		buf.AddMessage(n.engine, again.Append(nil), nil, len(again.Payload))
+		s.to.Send(&buf)
+		buf.Reset(n.engine)
 	}
 }
 

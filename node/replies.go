@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"sync"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // replyPrefix begins the subjects under which services of one account answer requests of another.
@@ -21,7 +23,7 @@ type replies struct {
 	announced bool       // peers know of the prefix
 	owed      map[string]*owed
 	waiting   map[*account]*list.List // the subjects of those awaited in an account, the oldest first
-	sweep     alarm
+	sweep     transport.Alarm
 }
 
 // maxOwed is how many replies may be awaited in an account at once, some 40 MiB. More than that are
@@ -51,7 +53,7 @@ func randomText(n int) string {
 func (r *replies) init(a *account) {
 	r.account = a
 	r.prefix = replyPrefix + randomText(6) + "."
-	r.sweep.fire = r.prune
+	r.sweep.Fire = r.prune
 }
 
 // expect returns the subject to answer to. It reports whether peers have to be told of it.
@@ -66,7 +68,7 @@ func (r *replies) expect(o *owed) (subject string, news bool) {
 		r.waiting = make(map[*account]*list.List)
 	}
 	if len(r.owed) == 0 {
-		r.account.node.alarms.set(&r.sweep, now.Add(sweepEvery))
+		r.account.node.engine.Alarms.Set(&r.sweep, now.Add(sweepEvery))
 	}
 	waiting := r.waiting[o.to]
 	if waiting == nil {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shoal/node/transport"
 	"shoal/throttle"
 	"shoal/wire"
 )
@@ -58,8 +59,8 @@ type route struct {
 
 	suspect func() bool // while the other side logs in: whether it is likely to guess
 
-	ping      alarm
-	handshake alarm
+	ping      transport.Alarm
+	handshake transport.Alarm
 	pongs     atomic.Uint64
 	probing   probe
 	liveness  liveness
@@ -69,8 +70,7 @@ type route struct {
 // newRoute makes the connection over nc a route: one that was dialled, or accepted if a is nil.
 func (n *Node) newRoute(nc net.Conn, a *attempt) *route {
 	r := &route{attempt: a}
-	r.conn.id = n.lastID.Add(1)
-	r.conn.init(n, nc, r)
+	r.conn.init(n, nc, n.lastID.Add(1), r, &n.limits.route)
 	r.conn.isRoute = true
 	r.log(slog.LevelDebug, "Route connection created")
 	return r
@@ -79,7 +79,7 @@ func (n *Node) newRoute(nc net.Conn, a *attempt) *route {
 // begin starts the goroutine of a route.
 func (r *route) begin() {
 	go func() {
-		defer r.node.wg.Done() // routes.add has counted it
+		defer r.node.engine.Goroutines.Done() // routes.add has counted it
 		if err := r.guard(r.encrypt); err != nil {
 			r.conclude(err)
 			return
@@ -95,16 +95,16 @@ func (r *route) greet() {
 	if r.attempt == nil {
 		info := n.routeInfo(nil)
 		info.Shoal.Nonce = r.challenge()
-		r.sendLine(info.Append(nil))
+		r.SendLine(info.Append(nil))
 	}
-	r.handshake.fire = r.checkHandshake
+	r.handshake.Fire = r.checkHandshake
 	patience := handshakeTime
 	if r.attempt == nil && n.options().Cluster.User != "" {
 		patience = n.options().AuthTimeout
 	}
-	n.alarms.set(&r.handshake, time.Now().Add(patience))
-	r.ping.fire = r.checkPing
-	r.probing.alarm.fire = r.checkProbe
+	n.engine.Alarms.Set(&r.handshake, time.Now().Add(patience))
+	r.ping.Fire = r.checkPing
+	r.probing.alarm.Fire = r.checkProbe
 	r.vigil.init(r)
 }
 
@@ -117,22 +117,22 @@ const maxStrangers = 512
 // giveWay closes a connection to the cluster port that has proved nothing, since others need its place. It may
 // have become a stream of gossip meanwhile.
 func (r *route) giveWay() {
-	if r.node.strangerLines.Allow(time.Now(), r.ip()) {
+	if r.node.strangerLines.Allow(time.Now(), r.IP()) {
 		r.log(slog.LevelWarn, "There are too many connections to the cluster port that do not say who they are, closing the oldest of this address")
 	}
-	r.cut(&ending{reason: reasonClientClosed})
+	r.Cut(&transport.Ending{Reason: transport.ReasonClientClosed})
 }
 
 // levelOfEnd returns the level at which the log has the end of the connection, which is given for others.
-func (r *route) levelOfEnd(level slog.Level, e *ending) slog.Level {
+func (r *route) levelOfEnd(level slog.Level, e *transport.Ending) slog.Level {
 	switch {
-	case r.registered.Load() && e.err == nil && (e.reason == reasonClientClosed || e.reason == reasonServerShutdown):
+	case r.registered.Load() && e.Err == nil && (e.Reason == transport.ReasonClientClosed || e.Reason == transport.ReasonServerShutdown):
 		return slog.LevelDebug // peerLog tells what has become of the peer
 	case r.registered.Load():
 		return max(level, slog.LevelInfo)
 	case r.attempt != nil:
 		return slog.LevelDebug // attemptFailed tells of it
-	case level > slog.LevelDebug && !r.node.strangerLines.Allow(time.Now(), r.ip()+string(e.reason)):
+	case level > slog.LevelDebug && !r.node.strangerLines.Allow(time.Now(), r.IP()+string(e.Reason)):
 		return slog.LevelDebug // whoever is refused comes again
 	}
 	return level
@@ -171,11 +171,11 @@ func (r *route) admit(b []byte) error {
 	} else if gossip {
 		return errHandedOver
 	}
-	if beginsTLS(b) {
-		return &ending{reason: reasonProtocol, err: errors.New("it wants TLS, which --cluster does not have here")}
+	if transport.StartsTLS(b) {
+		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("it wants TLS, which --cluster does not have here")}
 	}
 	if b[0]|0x20 != 'c' {
-		return &ending{reason: reasonAuthFailure, text: wire.TextAuthorization}
+		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
 	}
 	return nil
 }
@@ -185,12 +185,12 @@ func (r *route) introduced() bool { return false }
 
 // handle implements handler.
 func (r *route) handle(w *work, op *wire.Op) error {
-	if r.node.trace.Load() {
+	if r.node.engine.Tracing() {
 		r.traceIn(op)
 	}
 	w.active = true
 	if !r.admitted && !r.mayPrecede(op.Verb) {
-		return &ending{reason: reasonAuthFailure, text: wire.TextAuthorization}
+		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
 	}
 	switch op.Verb {
 	case wire.RMsg, wire.RHMsg, wire.LMsg:
@@ -237,12 +237,12 @@ func (r *route) mayPrecede(v wire.Verb) bool {
 }
 
 // left implements handler.
-func (r *route) left(*ending, int) {
+func (r *route) left(*transport.Ending, int) {
 	n := r.node
-	n.alarms.cancel(&r.ping)
-	n.alarms.cancel(&r.handshake)
-	n.alarms.cancel(&r.probing.alarm)
-	n.alarms.cancel(&r.vigil.alarm)
+	n.engine.Alarms.Cancel(&r.ping)
+	n.engine.Alarms.Cancel(&r.handshake)
+	n.engine.Alarms.Cancel(&r.probing.alarm)
+	n.engine.Alarms.Cancel(&r.vigil.alarm)
 	r.newcomer.Leave()
 	n.routes.remove(r)
 }
@@ -265,11 +265,11 @@ func (r *route) ponged(w *work) {
 	if !r.registered.Load() {
 		// The judge has accepted this one, so an older one is dead.
 		if old := r.node.routes.inSlot(r.peer().ID, r.slot); old != nil {
-			old.end(&ending{reason: reasonDuplicateRoute})
+			old.End(&transport.Ending{Reason: transport.ReasonDuplicateRoute})
 			r.node.routes.unregister(old)
 		}
 		if err := r.register(); err != nil {
-			r.end(endingOf(err))
+			r.End(endingOf(err))
 			return
 		}
 	}
@@ -310,7 +310,7 @@ func (r *route) update(info *wire.ServerInfo) error {
 // refused carries out -ERR. Some are no fault: nats-server dials once more for its system account.
 func (r *route) refused(op *wire.Op) error {
 	if string(op.Arg) == "'"+wire.TextStale+"'" {
-		return &ending{reason: reasonStale, err: errors.New("this server has not answered the peer in time")}
+		return &transport.Ending{Reason: transport.ReasonStale, Err: errors.New("this server has not answered the peer in time")}
 	}
 	err := fmt.Errorf("peer sent %s", op.Arg)
 	if r.registered.Load() {
@@ -318,16 +318,16 @@ func (r *route) refused(op *wire.Op) error {
 	} else if strings.Contains(string(op.Arg), wire.TextAuthorization) {
 		err = fmt.Errorf("%w%s", err, compareClusters)
 	}
-	return &ending{reason: reasonClientClosed, err: err}
+	return &transport.Ending{Reason: transport.ReasonClientClosed, Err: err}
 }
 
 // checkHandshake is the alarm of a connection that is not a route in time.
 func (r *route) checkHandshake(time.Time) time.Time {
-	e := &ending{reason: reasonAuthTimeout}
+	e := &transport.Ending{Reason: transport.ReasonAuthTimeout}
 	if r.attempt == nil && r.peer() == nil {
-		e.text = wire.TextAuthTimeout
+		e.Text = wire.TextAuthTimeout
 	}
-	r.end(e)
+	r.End(e)
 	return time.Time{}
 }
 
@@ -335,9 +335,9 @@ func (r *route) checkHandshake(time.Time) time.Time {
 func (r *route) checkPing(now time.Time) time.Time {
 	opts := r.node.options()
 	if r.liveness.tick(now, false, cmp.Or(opts.Cluster.MaxPingsOut, opts.MaxPingsOut)) == livenessStale {
-		r.doubt(now, opts.Cluster.PingInterval)
+		r.CheckSilence(now, opts.Cluster.PingInterval)
 	} else {
-		r.sendLine(pingLine)
+		r.SendLine(pingLine)
 	}
 	return now.Add(opts.Cluster.PingInterval)
 }

@@ -498,8 +498,8 @@ func TestUnnamedClusterGrows(t *testing.T) {
 			ids[r.ID] = true
 		}
 		for _, r := range nodes[0].routes.everyone() {
-			if !ids[r.id] {
-				t.Errorf("connection %d besides the routes", r.id)
+			if !ids[r.ID] {
+				t.Errorf("connection %d besides the routes", r.ID)
 			}
 		}
 	}

@@ -75,10 +75,10 @@ func (n *Node) permitRoutes(p *RoutePermissions) {
 		}
 	}
 	changing.Unlock()
-	n.interest.restrict(&n.buffers, rules)
+	n.interest.restrict(n.engine, rules)
 	// Whoever learns that it gets more has to repeat what was ignored before.
 	for _, r := range n.routes.registered() {
-		r.sendLine(n.routeInfo(r).Append(nil))
+		r.SendLine(n.routeInfo(r).Append(nil))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -14,9 +15,9 @@ import (
 type routes struct {
 	mu     sync.Mutex // guards the rest
 	all    map[*route]struct{}
-	links  map[string]*link // with registered connections, by ID of the peer
-	closed *ending          // why there are no more
-	gone   past             // of connections that have ended
+	links  map[string]*link  // with registered connections, by ID of the peer
+	closed *transport.Ending // why there are no more
+	gone   past              // of connections that have ended
 }
 
 func (t *routes) init() {
@@ -33,7 +34,7 @@ func (t *routes) add(r *route) bool {
 	}
 	t.all[r] = struct{}{}
 	// Under the lock, so that a node that has refused a connection waits for all that came before.
-	r.node.wg.Add(1)
+	r.node.engine.Goroutines.Add(1)
 	return true
 }
 
@@ -93,7 +94,7 @@ func (t *routes) remove(r *route) {
 		n.urls.changed()
 	}
 	if n.sendsAway() {
-		n.interest.withdrawQueues(&n.buffers, n.hasMembersElsewhere)
+		n.interest.withdrawQueues(n.engine, n.hasMembersElsewhere)
 	}
 	if r.attempt != nil && !r.registered.Load() {
 		if r.attempt.pooled {
@@ -184,7 +185,7 @@ func (t *routes) synchronized() bool {
 }
 
 func sortByAge(list []*route) {
-	slices.SortFunc(list, func(a, b *route) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(list, func(a, b *route) int { return cmp.Compare(a.ID, b.ID) })
 }
 
 // total returns what all connections, also those that have ended, have sent and received.
@@ -216,9 +217,9 @@ func (t *routes) renamed(from *route) {
 		switch {
 		case r == from || from.peer() != nil && r.peer().ID == from.peer().ID:
 		case isShoal(r.peer()):
-			r.sendLine(r.node.routeInfo(r).Append(nil))
+			r.SendLine(r.node.routeInfo(r).Append(nil))
 		default:
-			r.end(&ending{reason: reasonClusterName})
+			r.End(&transport.Ending{Reason: transport.ReasonClusterName})
 		}
 	}
 }
@@ -227,7 +228,7 @@ func (t *routes) renamed(from *route) {
 func (t *routes) announce() {
 	for _, r := range t.list() {
 		if isShoal(r.peer()) {
-			r.sendLine(r.node.routeInfo(r).Append(nil))
+			r.SendLine(r.node.routeInfo(r).Append(nil))
 		}
 	}
 }
@@ -235,12 +236,12 @@ func (t *routes) announce() {
 // broadcast sends a line to all peers.
 func (t *routes) broadcast(line []byte) {
 	for _, r := range t.list() {
-		r.sendLine(line)
+		r.SendLine(line)
 	}
 }
 
 // refuse lets nobody become a peer any more.
-func (t *routes) refuse(e *ending) {
+func (t *routes) refuse(e *transport.Ending) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed == nil {
@@ -249,18 +250,18 @@ func (t *routes) refuse(e *ending) {
 }
 
 // close ends all connections in good order and refuses new ones.
-func (t *routes) close(e *ending) {
+func (t *routes) close(e *transport.Ending) {
 	t.refuse(e)
 	for _, r := range t.everyone() {
-		r.end(e)
+		r.End(e)
 	}
 }
 
 // cut ends all connections at once.
-func (t *routes) cut(e *ending) {
+func (t *routes) cut(e *transport.Ending) {
 	t.refuse(e)
 	for _, r := range t.everyone() {
-		r.cut(e)
+		r.Cut(e)
 	}
 }
 
@@ -330,7 +331,7 @@ func (r *route) describe() RouteInfo {
 	peer := r.peer()
 	ip, port := r.address()
 	info := RouteInfo{
-		ID:            r.id,
+		ID:            r.ID,
 		RemoteID:      peer.ID,
 		RemoteName:    nameIn(peer),
 		Shoal:         isShoal(peer),
@@ -339,10 +340,10 @@ func (r *route) describe() RouteInfo {
 		Configured:    r.attempt != nil && r.attempt.configured,
 		IP:            ip,
 		Port:          port,
-		Start:         r.start,
+		Start:         r.Start,
 		Silent:        earlier(r.node.peerLog.silentSince(peer.ID), r.node.members.missing.from(peer.ID, r.node.id)),
 		RTT:           r.liveness.roundTrip(),
-		Pending:       r.out.waiting(),
+		Pending:       r.State().Pending,
 		InMsgs:        t.inMsgs,
 		InBytes:       t.inBytes,
 		OutMsgs:       t.outMsgs,

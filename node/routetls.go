@@ -25,11 +25,11 @@ func (r *route) encrypt() error {
 	if r.attempt != nil {
 		config, side = r.node.dialConfig(t, r.attempt.addr), tls.Client
 	}
-	if err := r.secure(t, config, side); err != nil {
+	if err := r.StartTLS(t, config, side); err != nil {
 		return err
 	}
-	if !r.hasPin(r.node.options().Cluster.TLS) {
-		return unpinned // a reload came during the handshake
+	if r.EndUnpinned(r.node.options().Cluster.TLS) {
+		return r.Ending() // a reload came during the handshake
 	}
 	return nil
 }
@@ -40,14 +40,14 @@ func (n *Node) encryptGossip(nc net.Conn, addr string, deadline time.Time) (net.
 	if t == nil {
 		return nc, nil
 	}
-	if last := time.Now().Add(t.timeout()); last.Before(deadline) {
+	if last := time.Now().Add(t.HandshakeTimeout()); last.Before(deadline) {
 		deadline = last
 	}
 	if err := nc.SetDeadline(deadline); err != nil {
 		return nil, err
 	}
-	s := newSecured(nc, nil, &n.buffers, n.dialConfig(t, addr), tls.Client)
-	if err := t.shake(s); err != nil {
+	s, err := n.engine.ClientTLS(nc, t, n.dialConfig(t, addr))
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
 	return s, nil
@@ -100,8 +100,10 @@ func verifyAny(chain []*x509.Certificate, roots *x509.CertPool, names []string) 
 	return fmt.Errorf("the certificate is for none of %s: %w", strings.Join(names, ", "), leaf.VerifyHostname(names[len(names)-1]))
 }
 
-// decides reports whether the certificate of a peer that connects says if it belongs to the cluster.
-func (t *TLSOptions) decides() bool { return t != nil && (t.MapUser || t.CheckKnownURLs) }
+// certificateDecides reports whether the certificate of a peer that connects says if it belongs to the cluster.
+func (o *ClusterOptions) certificateDecides() bool {
+	return o.TLS != nil && (o.TLS.MapUser || o.TLS.CheckKnownURLs)
+}
 
 // recognize reports whether a certificate says that a peer belongs to the cluster.
 func (o *ClusterOptions) recognize(cert *x509.Certificate) bool {
@@ -118,10 +120,10 @@ func (o *ClusterOptions) recognize(cert *x509.Certificate) bool {
 // certificate says: if that decides who may connect, it decides as well who may be led here by gossip.
 func (r *route) belongsByCertificate() bool {
 	own := &r.node.options().Cluster
-	if !own.TLS.decides() || own.TLS.Config().InsecureSkipVerify {
+	if !own.certificateDecides() || own.TLS.Config().InsecureSkipVerify {
 		return true
 	}
-	state := r.encryption.Load()
+	state := r.TLS()
 	return state != nil && len(state.PeerCertificates) > 0 && own.recognize(state.PeerCertificates[0])
 }
 
@@ -145,7 +147,7 @@ func (o *ClusterOptions) hostNames() []string {
 // binding returns what is the same on both sides of an encrypted connection, and nowhere else. It is empty
 // if the connection is not encrypted.
 func (c *conn) binding() (string, error) {
-	state := c.encryption.Load()
+	state := c.TLS()
 	if state == nil {
 		return "", nil
 	}

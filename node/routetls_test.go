@@ -54,7 +54,7 @@ func TestMeshTLS(t *testing.T) {
 				wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
 				for _, n := range nodes {
 					for _, r := range n.routes.registered() {
-						if state := r.encryption.Load(); state == nil || !r.peer().TLSRequired || !r.peer().TLSVerify {
+						if state := r.TLS(); state == nil || !r.peer().TLSRequired || !r.peer().TLSVerify {
 							t.Errorf("route from %s to %s: %+v", n.Name(), r.peer().Name, state)
 						}
 					}

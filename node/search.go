@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"shoal/node/transport"
 )
 
 // ConnectionSearch says which clients of a cluster are of interest.
@@ -187,7 +189,7 @@ func (n *Node) slowClients() []ClientFigures {
 		if len(list) == 2*slowShown {
 			break
 		}
-		if c.Reason == string(reasonSlowPending) || c.Reason == string(reasonSlowWrite) {
+		if c.Reason == string(transport.ReasonSlowPending) || c.Reason == string(transport.ReasonSlowWrite) {
 			list = append(list, c.figures())
 		}
 	}

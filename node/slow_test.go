@@ -128,8 +128,8 @@ func TestRouteWriteDeadline(t *testing.T) {
 	p := dial(t, n, quiet)
 	publishUntil(t, p, "s", 512<<10, func() bool { return n.Stats().SlowRoutes > 0 })
 	reload(t, n, func(o *Options) { o.Cluster.WriteDeadline = 0 })
-	if c := (&conn{node: n, isRoute: true}); c.writeDeadline() != DefaultWriteDeadline {
-		t.Errorf("without one of its own it has %v", c.writeDeadline())
+	if d := n.limits.route.Load().WriteDeadline; d != DefaultWriteDeadline {
+		t.Errorf("without one of its own it has %v", d)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestPendingBudget(t *testing.T) {
 
 func testPendingBudget(t *testing.T, sid int) {
 	const consumers, budget = 10, 16 << 20
-	n := startNode(t, Options{PendingBudget: budget}, wide(consumers))
+	n := startTuned(t, Options{PendingBudget: budget}, tuning{wideFanOut: consumers})
 	for i := range consumers {
 		dial(t, n, quiet+fmt.Sprintf("SUB s %d\r\n", 10+i*sid)).sync()
 	}
@@ -153,7 +153,7 @@ func testPendingBudget(t *testing.T, sid int) {
 		return s.SlowConsumers == consumers
 	})
 	// Memory that is being written when its connection is cut is free only after that.
-	if most > budget+consumers*maxDrainWrite {
+	if most > budget+consumers*(1<<20) {
 		t.Errorf("%d bytes were waiting, the budget is %d", most, budget)
 	}
 	eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
@@ -207,7 +207,7 @@ func TestMessageLargerThanPendingBudget(t *testing.T) {
 	const consumers, budget, size = 10, 1 << 20, 16 << 20
 	for _, differ := range []int{0, 1} {
 		t.Run(fmt.Sprint("sids differ by ", differ), func(t *testing.T) {
-			n := startNode(t, Options{PendingBudget: budget, MaxPayload: size}, wide(consumers+differ))
+			n := startTuned(t, Options{PendingBudget: budget, MaxPayload: size}, tuning{wideFanOut: consumers + differ})
 			for i := range consumers {
 				dial(t, n, quiet+fmt.Sprintf("SUB s %d\r\n", 10+i*differ)).sync()
 			}
@@ -232,12 +232,12 @@ func TestMessageLargerThanPendingBudget(t *testing.T) {
 // when their sockets have long been full.
 func TestFullSocketsGetTheirOwnIDs(t *testing.T) {
 	const receivers, messages, size = 5, 800, 16 << 10
-	t.Run("written by the reader", func(t *testing.T) { testFullSockets(t, wideFanOut, receivers, messages, size) })
+	t.Run("written by the reader", func(t *testing.T) { testFullSockets(t, usualFanOut, receivers, messages, size) })
 	t.Run("written by others", func(t *testing.T) { testFullSockets(t, 1, receivers, messages, size) })
 }
 
-func testFullSockets(t *testing.T, wideFanOut, receivers, messages, size int) {
-	n := startNode(t, Options{}, wide(wideFanOut))
+func testFullSockets(t *testing.T, usualFanOut, receivers, messages, size int) {
+	n := startTuned(t, Options{}, tuning{wideFanOut: usualFanOut})
 	var peers []*peer
 	for i := range receivers {
 		p := dial(t, n, quiet+fmt.Sprintf("SUB s %d\r\nSUB s.> %d\r\nSUB * %d\r\n", 1+i, 10+i, 20+i))

@@ -74,9 +74,9 @@ func TestAPartOfAMessageShowsLife(t *testing.T) {
 	c := n.clients.all()[0]
 	p.send(fmt.Sprintf("SUB a 1\r\nPUB a %d\r\n", parts))
 	for range parts {
-		before := c.heard.Load()
+		before := c.State().LastInput
 		p.send("x")
-		eventually(t, "it has come", func() bool { return c.heard.Load() != before })
+		eventually(t, "it has come", func() bool { return c.State().LastInput != before })
 		c.lastIn.Store(0) // no operation has come for long
 		c.checkPing(time.Now())
 	}

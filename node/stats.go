@@ -76,10 +76,9 @@ func (n *Node) Stats() Stats {
 		PanickedClients:  n.panics.clients.Load(),
 		PanickedRoutes:   n.panics.routes.Load(),
 		StalledClients:   clients.stalls,
-		PendingBytes:     n.budget.bytes.Load(),
 		CacheBytes:       n.cacheBytes.Load(),
-		ArrivingBytes:    n.arrivals.bytes(),
 	}
+	s.PendingBytes, s.ArrivingBytes = n.engine.Memory()
 	clients.merge(&peers)
 	s.FanOut, s.Batch, s.Resolved = clients.fanOut, clients.batch, clients.resolved
 	return s

@@ -27,7 +27,7 @@ func (s *subscription) describe() Subscription {
 		SID:        s.sid,
 		Msgs:       s.delivered.Load(),
 		Max:        s.limit.Load(),
-		Connection: s.conn.id,
+		Connection: s.conn.ID,
 	}
 }
 

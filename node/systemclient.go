@@ -2,14 +2,12 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"strconv"
 	"sync"
-	"time"
 
+	"shoal/node/transport"
 	"shoal/subjects"
 	"shoal/wire"
 )
@@ -73,7 +71,7 @@ func newSystemClient(n *Node, s SystemService) *SystemClient {
 	c := &SystemClient{service: s, ended: make(chan struct{})}
 	c.inbox.handlers = make(map[string]func(*SystemMessage))
 	c.inbox.parser = wire.Parser{Role: wire.FromServer, Headers: true}
-	c.conn.init(n, &c.inbox, c)
+	c.conn.init(n, transport.ToWriter(&c.inbox), 0, c, &n.limits.local)
 	c.conn.isSystem = true
 	c.conn.noEcho = true
 	c.conn.headers.Store(true)
@@ -87,13 +85,13 @@ func (c *SystemClient) start(ctx context.Context) {
 		return
 	}
 	ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	c.node.wg.Go(func() {
+	c.node.engine.Goroutines.Go(func() {
 		defer close(c.ended)
 		c.service.Serve(ctx)
 		c.mu.Lock()
 		c.closed = true
 		c.mu.Unlock()
-		c.out.discard(&c.node.budget)
+		c.Cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
 	})
 }
 
@@ -121,7 +119,7 @@ func (c *SystemClient) Subscribe(subject string, local bool, handle func(*System
 		return
 	}
 	system.put(s)
-	c.node.interest.announce(&c.node.buffers)
+	c.node.interest.announce(c.node.engine)
 }
 
 // Publish sends a message to everybody who is interested, but for the client itself. make is called for the
@@ -205,7 +203,7 @@ func (i *systemInbox) handle(sid string, f func(*SystemMessage)) {
 	i.handlers[sid] = f
 }
 
-// Write implements [net.Conn].
+// Write implements [io.Writer].
 func (i *systemInbox) Write(b []byte) (int, error) {
 	i.rest = append(i.rest, b...)
 	left := i.rest
@@ -239,21 +237,7 @@ func (i *systemInbox) receive(op *wire.Op) {
 	handle(m)
 }
 
-// The rest of [net.Conn] does nothing: nobody reads, and writing does not wait.
-
-func (i *systemInbox) Read([]byte) (int, error)         { return 0, errors.ErrUnsupported }
-func (i *systemInbox) Close() error                     { return nil }
-func (i *systemInbox) LocalAddr() net.Addr              { return systemAddr{} }
-func (i *systemInbox) RemoteAddr() net.Addr             { return systemAddr{} }
-func (i *systemInbox) SetDeadline(time.Time) error      { return nil }
-func (i *systemInbox) SetReadDeadline(time.Time) error  { return nil }
-func (i *systemInbox) SetWriteDeadline(time.Time) error { return nil }
-
-// systemAddr is the address of a connection that goes nowhere.
-type systemAddr struct{}
-
-func (systemAddr) Network() string { return "system" }
-func (systemAddr) String() string  { return "system" }
+// The rest of [io.Writer] does nothing: nobody reads, and writing does not wait.
 
 // The methods of handler are about what is read, which nothing is here.
 
@@ -261,5 +245,5 @@ func (c *SystemClient) configure(*wire.Parser)       {}
 func (c *SystemClient) admit([]byte) error           { return nil }
 func (c *SystemClient) handle(*work, *wire.Op) error { return nil }
 func (c *SystemClient) introduced() bool             { return false }
-func (c *SystemClient) left(*ending, int)            {}
+func (c *SystemClient) left(*transport.Ending, int)  {}
 func (c *SystemClient) kind() string                 { return "System" }

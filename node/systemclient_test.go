@@ -176,14 +176,14 @@ func TestSystemOverload(t *testing.T) {
 		p.send(strings.Repeat("PUB $SYS.REQ.ECHO nobody 1000\r\n"+payload+"\r\n", 100))
 	}
 	p.sync()
-	if waiting := e.client.out.waiting(); waiting > 2<<20 {
+	if waiting := e.client.State().Pending; waiting > 2<<20 {
 		t.Errorf("%d bytes wait", waiting)
 	}
 	if n.Stats().StalledClients > 0 || n.Stats().SlowConsumers > 0 {
 		t.Errorf("after %v: %+v", time.Since(start), n.Stats())
 	}
 	close(e.block)
-	eventually(t, "those that fit are heard", func() bool { return e.heard.Load() > 0 && e.client.out.waiting() == 0 })
+	eventually(t, "those that fit are heard", func() bool { return e.heard.Load() > 0 && e.client.State().Pending == 0 })
 	if e.heard.Load() == 10000 {
 		t.Error("nothing was dropped")
 	}
@@ -219,7 +219,7 @@ func TestSystemIsTold(t *testing.T) {
 	p = dial(t, n, as("A"))
 	p.sync()
 	told("+ A A")
-	kicked := n.clients.all()[0].id
+	kicked := n.clients.all()[0].ID
 	if n.Disconnect(kicked+1) == nil || n.SendAway(kicked+1) == nil {
 		t.Error("a client that is not there")
 	}
@@ -231,7 +231,7 @@ func TestSystemIsTold(t *testing.T) {
 	p.sync()
 	told("+ A A")
 	p.wantInfo(func([]string, bool) bool { return true })
-	if err := n.SendAway(n.clients.all()[0].id); err != nil {
+	if err := n.SendAway(n.clients.all()[0].ID); err != nil {
 		t.Fatal(err)
 	}
 	p.wantInfo(func(_ []string, lameDuck bool) bool { return lameDuck })

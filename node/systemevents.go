@@ -1,18 +1,20 @@
 package node
 
+import "shoal/node/transport"
+
 // tellStart tells the service of the system, if there is one, of a client that has logged in.
 func (c *client) tellStart() {
 	if s := c.node.system; s != nil {
 		s.service.Connected(c.home.Load().name, func() Connection {
 			v := c.describe()
-			v.IP, v.Port = c.from()
+			v.IP, v.Port = c.HostPort()
 			return *v
 		})
 	}
 }
 
 // tellEnd tells it of a client that has gone, as v describes it.
-func (c *client) tellEnd(e *ending, v *Connection) {
+func (c *client) tellEnd(e *transport.Ending, v *Connection) {
 	s := c.node.system
 	if s == nil {
 		return
@@ -21,7 +23,7 @@ func (c *client) tellEnd(e *ending, v *Connection) {
 	if c.connected {
 		s.service.Disconnected(v.Account, describe)
 	}
-	if e.reason == reasonAuthFailure {
+	if e.Reason == transport.ReasonAuthFailure {
 		s.service.Refused(describe)
 	}
 }

@@ -203,8 +203,8 @@ func TestTLSBackPressure(t *testing.T) {
 // whoever writes finds bytes of others.
 func TestTLSManyToMany(t *testing.T) {
 	p := newPKI(t)
-	for _, tune := range []func(*Node){wide(1), wide(wideFanOut)} {
-		n := startNode(t, Options{TLS: p.options(nil)}, tune)
+	for _, tune := range []tuning{{wideFanOut: 1}, {}} {
+		n := startTuned(t, Options{TLS: p.options(nil)}, tune)
 		const publishers, receivers, messages = 4, 3, 2000
 		var subs []*peer
 		for range receivers {
@@ -407,7 +407,7 @@ func TestTLSAllowPlain(t *testing.T) {
 	// Whoever takes longer than a handshake may has to be plain.
 	late := dial(t, node(100*time.Millisecond), "")
 	late.nc.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
-	if _, err := late.r.ReadByte(); !isTimeout(err) {
+	if _, err := late.r.ReadByte(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("a silent client: %v", err)
 	}
 	late.nc.SetReadDeadline(time.Time{})

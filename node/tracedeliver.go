@@ -82,7 +82,7 @@ func (s *subscription) tracedBy(in *account, subject string) (pattern string, ok
 
 // addEgress notes that a message is for a subscription of a client, found by a pattern, or why not.
 func (t *tracing) addEgress(s *subscription, pattern, why string) {
-	e := &traceEgress{traceEvent: newTraceEvent("eg"), Kind: traceClient, ID: s.conn.id,
+	e := &traceEgress{traceEvent: newTraceEvent("eg"), Kind: traceClient, ID: s.conn.ID,
 		Subscription: pattern, Queue: s.queue, Error: why}
 	if c, ok := s.conn.handler.(*client); ok {
 		e.Name = c.introduction().name
@@ -114,7 +114,7 @@ func (w *work) relayTraced(g *group, op *wire.Op) int {
 	t, to := w.traced, g.subs[0].conn
 	peer := to.handler.(*route).tracePeer()
 	t.Hops++
-	e := &traceEgress{traceEvent: newTraceEvent("eg"), Kind: traceRoute, ID: to.id, Name: ownName(peer), Hop: strconv.Itoa(t.Hops)}
+	e := &traceEgress{traceEvent: newTraceEvent("eg"), Kind: traceRoute, ID: to.ID, Name: ownName(peer), Hop: strconv.Itoa(t.Hops)}
 	if t.hop != "" {
 		e.Hop = t.hop + "." + e.Hop
 	}

@@ -55,13 +55,8 @@ func (a *account) count(t *traffic) {
 }
 
 func (c *conn) traffic() traffic {
-	t := traffic{
-		inMsgs:  c.inMsgs.Load(),
-		inBytes: c.inBytes.Load(),
-		stalls:  c.stalls.Load(),
-	}
-	t.outMsgs, t.outBytes = c.out.sent()
-	return t
+	s := c.Conn.State()
+	return traffic{c.inMsgs.Load(), c.inBytes.Load(), s.OutMsgs, s.OutBytes, s.Stalls}
 }
 
 // count adds a connection.

@@ -55,7 +55,7 @@ func TestAPeerOutOfReach(t *testing.T) {
 		t.Errorf("it is back: %v", r.reach())
 	}
 	deafen(t, p.nc)
-	r.sendLine([]byte("+OK\r\n"))
+	r.SendLine([]byte("+OK\r\n"))
 	eventually(t, "it is out of reach", func() bool { return r.reach() == unreachable })
 	r.probe(0)
 	eventually(t, "it is given up", func() bool { return len(n.Routes()) == 0 })
@@ -68,7 +68,7 @@ func TestNothingGetsThrough(t *testing.T) {
 	p := joinRoute(t, n, "X")
 	r := n.routes.registered()[0]
 	deafen(t, p.nc)
-	r.sendLine([]byte("+OK\r\n"))
+	r.SendLine([]byte("+OK\r\n"))
 	r.giveUp()
 	if len(n.Routes()) != 1 {
 		t.Error("it is given up at once")

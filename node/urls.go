@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
@@ -92,7 +93,7 @@ func (u *urls) introduce(c *client) {
 	defer u.mu.Unlock()
 	c.informed.Store(true)
 	info := u.node.clientInfo(c, u.of(c.web != nil), true)
-	c.sendLine(slices.Concat(pongLine, info))
+	c.SendLine(slices.Concat(pongLine, info))
 }
 
 // get returns the list for clients that have come over WebSocket or not.
@@ -114,7 +115,7 @@ func (u *urls) of(web bool) []string {
 func (u *urls) tell() {
 	for _, c := range u.node.clients.all() {
 		if c.informed.Load() {
-			c.sendLine(u.node.clientInfo(c, u.of(c.web != nil), false))
+			c.SendLine(u.node.clientInfo(c, u.of(c.web != nil), false))
 		}
 	}
 }
@@ -177,43 +178,11 @@ func (n *Node) ownWebURLs() []string {
 func (a address) urls(configured bool) []string {
 	hosts := []string{a.host}
 	if !configured {
-		hosts = ReachableHosts(a.host)
+		hosts = transport.ReachableHosts(a.host)
 	}
 	list := make([]string, len(hosts))
 	for i, host := range hosts {
 		list[i] = net.JoinHostPort(host, strconv.Itoa(a.port))
 	}
 	return list
-}
-
-// ReachableHosts returns the hosts at which others reach a listener on host. A wildcard address
-// stands for the addresses of the machine's interfaces that reach beyond it, those of IPv4 first, or
-// for loopback if there are no others. Those of IPv6 are left out where nobody can listen on them, and
-// link-local ones always: they mean nothing without the name of the interface.
-func ReachableHosts(host string) []string {
-	if ip := net.ParseIP(host); host != "" && (ip == nil || !ip.IsUnspecified()) {
-		return []string{host}
-	}
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		addrs = nil
-	}
-	var v4, v6 []string
-	for _, addr := range addrs {
-		network, ok := addr.(*net.IPNet)
-		switch {
-		case !ok || !network.IP.IsGlobalUnicast():
-		case network.IP.To4() != nil:
-			v4 = append(v4, network.IP.String())
-		default:
-			v6 = append(v6, network.IP.String())
-		}
-	}
-	if len(v6) > 0 && !hasBothFamilies() {
-		v6 = nil
-	}
-	if all := slices.Concat(v4, v6); len(all) > 0 {
-		return all
-	}
-	return []string{"127.0.0.1"}
 }

@@ -3,6 +3,8 @@ package node
 import (
 	"sync/atomic"
 	"time"
+
+	"shoal/node/transport"
 )
 
 // reluctance is why queue groups should prefer members elsewhere: the sum of the reasons below.
@@ -41,7 +43,7 @@ const (
 // Its fields, but for armed, belong to the alarm.
 type vigil struct {
 	r     *route
-	alarm alarm
+	alarm transport.Alarm
 	armed atomic.Bool // the alarm is set
 
 	seen  int64     // lastIn at the last look
@@ -50,14 +52,14 @@ type vigil struct {
 
 func (v *vigil) init(r *route) {
 	v.r = r
-	v.alarm.fire = v.look
+	v.alarm.Fire = v.look
 }
 
 // begin has the peer looked at: a message for a member of a queue group is sent to it, or gossip suspects it.
 func (v *vigil) begin() {
 	v.r.queued.Store(true)
 	if v.armed.CompareAndSwap(false, true) {
-		v.r.node.alarms.set(&v.alarm, time.Now().Add(vigilInterval))
+		v.r.node.engine.Alarms.Set(&v.alarm, time.Now().Add(vigilInterval))
 	}
 }
 
@@ -78,7 +80,7 @@ func (v *vigil) look(now time.Time) time.Time {
 		}
 	case sent && now.UnixNano()-last >= int64(vigilInterval):
 		v.asked = now
-		r.sendLine(pingLine)
+		r.SendLine(pingLine)
 	}
 	if sent || !v.asked.IsZero() {
 		return now.Add(vigilInterval)

@@ -14,9 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coder/websocket"
-
 	"shoal/node/auth"
+	"shoal/node/transport"
 	"shoal/throttle"
 )
 
@@ -30,7 +29,7 @@ const (
 // webPort is the port for WebSocket clients.
 type webPort struct {
 	node   *Node
-	port   *reservation
+	port   *transport.Port
 	server *http.Server
 	// requests has the [*newcomer] of each [net.Conn] that is not that of a client yet.
 	requests sync.Map
@@ -58,7 +57,7 @@ func (n *Node) WebSocketAddr() net.Addr {
 	if n.webPort == nil {
 		return nil
 	}
-	return n.webPort.port.addr
+	return n.webPort.port.Addr
 }
 
 // WebSocketURL returns a URL under which a WebSocket client on the same machine reaches the node, such as
@@ -67,7 +66,7 @@ func (n *Node) WebSocketURL() string {
 	if n.webPort == nil {
 		return ""
 	}
-	return n.webPort.scheme() + nearby(n.webPort.port.addr)
+	return n.webPort.scheme() + nearby(n.webPort.port.Addr)
 }
 
 // reserveWebPort takes the port for WebSocket clients, if there is to be one.
@@ -76,7 +75,7 @@ func (n *Node) reserveWebPort(ctx context.Context) (*webPort, error) {
 	if o == nil {
 		return nil, nil
 	}
-	port, err := reserve(ctx, o.Host, strconv.Itoa(max(o.Port, 0)))
+	port, err := transport.Reserve(ctx, o.Host, strconv.Itoa(max(o.Port, 0)))
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", net.JoinHostPort(o.Host, strconv.Itoa(max(o.Port, 0))), err)
 	}
@@ -96,12 +95,12 @@ func (n *Node) reserveWebPort(ctx context.Context) (*webPort, error) {
 // advertised returns where clients are told that the port is.
 func (p *webPort) advertised() address {
 	o := p.node.options().WebSocket
-	return address{o.Host, p.port.addr.Port}.advertisedAs(o.Advertise)
+	return address{o.Host, p.port.Addr.Port}.advertisedAs(o.Advertise)
 }
 
 // listening returns the configured host with the actual port.
 func (p *webPort) listening() string {
-	return p.scheme() + net.JoinHostPort(p.node.options().WebSocket.Host, strconv.Itoa(p.port.addr.Port))
+	return p.scheme() + net.JoinHostPort(p.node.options().WebSocket.Host, strconv.Itoa(p.port.Addr.Port))
 }
 
 func (p *webPort) scheme() string {
@@ -114,18 +113,18 @@ func (p *webPort) scheme() string {
 // listen lets clients connect, and serves them until the port is closed.
 func (p *webPort) listen(running context.Context) error {
 	n := p.node
-	listener, err := p.port.listen()
+	listener, err := p.port.Listen()
 	if err != nil {
 		if running.Err() != nil {
 			return nil
 		}
-		return fmt.Errorf("listen on %s: %w", p.port.addr, err)
+		return fmt.Errorf("listen on %s: %w", p.port.Addr, err)
 	}
-	listener = n.frugal(listener)
+	listener = n.engine.WithSpareFile(listener)
 	if n.options().WebSocket.TLS != nil {
 		listener = tls.NewListener(listener, &tls.Config{GetConfigForClient: p.config})
 	}
-	n.wg.Go(func() {
+	n.engine.Goroutines.Go(func() {
 		if err := p.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) && running.Err() == nil {
 			n.log.Error("Cannot accept WebSocket clients any more", "error", err)
 		}
@@ -139,7 +138,7 @@ func (p *webPort) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 	config := t.Config()
 	if len(t.PinnedCerts) > 0 {
 		config = config.Clone()
-		config.VerifyConnection = func(state tls.ConnectionState) error { return t.checkPin(state.PeerCertificates) }
+		config.VerifyConnection = func(state tls.ConnectionState) error { return t.CheckPin(state.PeerCertificates) }
 	}
 	return config, nil
 }
@@ -149,13 +148,13 @@ func (p *webPort) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 func (p *webPort) count(nc net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:
-		p.node.wg.Add(1)
+		p.node.engine.Goroutines.Add(1)
 		p.expect(nc)
 	case http.StateHijacked:
 		p.leave(nc)
 	case http.StateClosed:
 		p.leave(nc)
-		p.node.wg.Done()
+		p.node.engine.Goroutines.Done()
 	}
 }
 
@@ -166,7 +165,7 @@ func (p *webPort) expect(nc net.Conn) {
 	addr, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
 	p.requests.Store(nc, n.webRequests.Add(addr.Addr(), func() { nc.Close() }))
 	room := max(n.MaxClients()-n.clients.count(), n.options().share())
-	if n.short.Load() {
+	if n.engine.OutOfFiles() {
 		room = 1
 	}
 	if surplus := n.webRequests.Shed(room); surplus != nil {
@@ -186,7 +185,7 @@ func (p *webPort) leave(nc net.Conn) {
 func (p *webPort) close() {
 	if p != nil {
 		p.server.Close()
-		p.port.close()
+		p.port.Close()
 	}
 }
 
@@ -204,21 +203,15 @@ func (p *webPort) upgrade(w http.ResponseWriter, r *http.Request) {
 	for name, value := range o.Headers {
 		w.Header().Set(name, value)
 	}
-	mode := websocket.CompressionDisabled
-	if o.Compression {
-		mode = websocket.CompressionNoContextTakeover
-	}
-	f := &framing{ResponseWriter: w}
-	ws, err := websocket.Accept(f, r, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: mode})
-	if f.stream != nil {
-		defer p.node.wg.Done() // see count
+	nc, hijacked, err := transport.AcceptWebSocket(w, r, o.Compression)
+	if hijacked {
+		defer p.node.engine.Goroutines.Done() // see count
 	}
 	if err != nil {
 		p.log(r, slog.LevelDebug, err)
 		return
 	}
-	ws.SetReadLimit(-1) // messages are parsed as they come, and what they carry has limits of its own
-	p.serve(&frames{framed: f.stream, ws: ws}, r, o)
+	p.serve(nc, r, o)
 }
 
 // refuse answers a request that does not become a connection.
@@ -239,7 +232,7 @@ func (p *webPort) log(r *http.Request, level slog.Level, why error) {
 }
 
 // serve begins to serve a client, which has come by r.
-func (p *webPort) serve(f *frames, r *http.Request, o *WebSocketOptions) {
+func (p *webPort) serve(nc net.Conn, r *http.Request, o *WebSocketOptions) {
 	cookie := func(name string) string {
 		if name == "" {
 			return ""
@@ -257,8 +250,7 @@ func (p *webPort) serve(f *frames, r *http.Request, o *WebSocketOptions) {
 			web.forwarded = "[" + ip.String() + "]/"
 		}
 	}
-	c := p.node.newClientBy(f, web)
-	c.encryption.Store(r.TLS)
+	c := p.node.newClientBy(nc, web)
 	p.node.greet(c, nil)
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"shoal/node/transport"
 )
 
 // DefaultWebSocketHandshake bounds how long a WebSocket connection may take to come about.
@@ -75,7 +77,7 @@ func (o *WebSocketOptions) validate() error {
 		return err
 	}
 	if o.Advertise != "" {
-		if _, _, err := splitAdvertised(o.Advertise); err != nil {
+		if _, _, err := transport.SplitAdvertised(o.Advertise); err != nil {
 			return fmt.Errorf("advertise: %w", err)
 		}
 	}
@@ -90,7 +92,7 @@ func (o *WebSocketOptions) validate() error {
 		return fmt.Errorf("ping_interval: %v is negative", o.PingInterval)
 	}
 	if o.TLS != nil {
-		if err := o.TLS.validate(); err != nil {
+		if err := o.TLS.Validate(); err != nil {
 			return fmt.Errorf("tls: %w", err)
 		}
 		if o.TLS.RateLimit > 0 {

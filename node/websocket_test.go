@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -247,10 +248,10 @@ func TestWebSocketForwarded(t *testing.T) {
 		p := webPeer(t, n, &websocket.DialOptions{HTTPHeader: http.Header{"X-Forwarded-For": {header}}}, quiet)
 		p.sync()
 		c := n.clients.all()[0]
-		if addr := c.LogValue().Group()[0]; addr.Key != "addr" || addr.Value.String() != want+c.remote {
+		if addr := c.LogValue().Group()[0]; addr.Key != "addr" || addr.Value.String() != want+c.RemoteAddr() {
 			t.Errorf("X-Forwarded-For %q: the log says %v", header, addr)
 		}
-		if ip, _ := c.from(); ip != "127.0.0.1" {
+		if ip, _ := c.HostPort(); ip != "127.0.0.1" {
 			t.Errorf("X-Forwarded-For %q: the client is taken to be at %s", header, ip)
 		}
 		p.nc.Close()
@@ -292,7 +293,7 @@ func TestWebSocketHeardOut(t *testing.T) {
 	raw.write(frame[:10])
 	c := n.clients.all()[1]
 	go n.Shutdown(t.Context())
-	eventually(t, "the node ends", func() bool { return c.ending.Load() != nil })
+	eventually(t, "the node ends", func() bool { return c.Ending() != nil })
 	raw.write(frame[10:])
 	raw.readUntil("\x88")
 	<-n.Done()
@@ -426,7 +427,7 @@ func TestWebSocketTLS(t *testing.T) {
 	peer.send(fmt.Sprintf("PUB a %d\r\n%s\r\n", len(large), large))
 	peer.want(message("a", "1", large))
 	c := n.clients.all()[0]
-	if c.encryption.Load() == nil {
+	if c.TLS() == nil {
 		t.Error("the node does not know how the connection is encrypted")
 	}
 	c.lastIn.Add(1)
@@ -545,7 +546,7 @@ func TestWebSocketRefuses(t *testing.T) {
 				if !strings.HasPrefix(line, test.want) || test.want != "" && err != nil {
 					t.Errorf("the answer is %q (%v), want %s", line, err, test.want)
 				}
-				if isTimeout(err) {
+				if errors.Is(err, os.ErrDeadlineExceeded) {
 					t.Error("the connection stays")
 				}
 			})
@@ -654,7 +655,7 @@ func FuzzWebSocket(f *testing.F) {
 		raw.write(b)
 		raw.nc.(*net.TCPConn).CloseWrite()
 		raw.nc.SetReadDeadline(time.Now().Add(patience))
-		if _, err := io.Copy(io.Discard, raw.r); isTimeout(err) {
+		if _, err := io.Copy(io.Discard, raw.r); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Error("the connection stays")
 		}
 	})
@@ -721,9 +722,9 @@ func TestWebSocketSlowMessage(t *testing.T) {
 	eventually(t, "the client is known", func() bool { return n.Stats().Connections == 1 })
 	c := n.clients.all()[0]
 	for part := range slices.Chunk(frame, len(frame)/10) {
-		before := c.heard.Load()
+		before := c.State().LastInput
 		p.write(part)
-		eventually(t, "the part is heard", func() bool { return c.heard.Load() > before })
+		eventually(t, "the part is heard", func() bool { return c.State().LastInput > before })
 	}
 	eventually(t, "the message has arrived", func() bool { return n.Stats().InMsgs == 1 })
 }

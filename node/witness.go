@@ -42,10 +42,10 @@ func (m *members) heardSince(id string, since time.Time) bool {
 		return true
 	}
 	for _, r := range m.node.routes.to(id) {
-		if time.Unix(0, r.heard.Load()).After(since) {
+		if time.Unix(0, r.State().LastInput).After(since) {
 			return true
 		}
-		r.sendLine(pingLine)
+		r.SendLine(pingLine)
 	}
 	return false
 }

@@ -1,9 +1,4 @@
-package node
-
-import "io"
-
-// errEndOfStream is what a read reports when the other side has closed.
-var errEndOfStream = io.EOF
+package transport
 
 // maxReadBuffer is the largest buffer that is taken for more than one operation. Beyond it a larger
 // read saves nothing that a socket's own buffer has not lost already.

@@ -1,12 +1,10 @@
-package node
+package transport
 
 import (
 	"cmp"
 	"crypto/tls"
 	"errors"
 	"time"
-
-	"shoal/node/certs"
 )
 
 // DefaultTLSTimeout bounds a TLS handshake.
@@ -37,8 +35,8 @@ type TLSOptions struct {
 	RateLimit int
 }
 
-// validate returns what no node could run with.
-func (t *TLSOptions) validate() error {
+// Validate returns what no node could run with.
+func (t *TLSOptions) Validate() error {
 	switch {
 	case t.Config == nil:
 		return errors.New("there is no certificate")
@@ -48,36 +46,11 @@ func (t *TLSOptions) validate() error {
 	return nil
 }
 
-// timeout returns the time for a handshake.
-func (t *TLSOptions) timeout() time.Duration { return cmp.Or(t.Timeout, DefaultTLSTimeout) }
+// HandshakeTimeout returns the time for a handshake.
+func (t *TLSOptions) HandshakeTimeout() time.Duration { return cmp.Or(t.Timeout, DefaultTLSTimeout) }
 
-// hasCertificate reports whether clients can be served over TLS here, and not only by a proxy before the node.
-func (t *TLSOptions) hasCertificate() bool {
+// HasCertificate reports whether clients can be served over TLS here, and not only by a proxy before the node.
+func (t *TLSOptions) HasCertificate() bool {
 	config := t.Config()
 	return len(config.Certificates) > 0 || config.GetCertificate != nil || config.GetConfigForClient != nil
-}
-
-// TLSConfig returns the settings of TLS that the next client gets, nil if there is no TLS.
-func (n *Node) TLSConfig() *tls.Config {
-	if t := n.options().TLS; t != nil {
-		return t.Config()
-	}
-	return nil
-}
-
-// NewTLSOptions returns the options for what was loaded from files: by [certs.Load] for clients, by
-// [certs.LoadMutual] for a cluster.
-func NewTLSOptions(s *certs.Source) *TLSOptions {
-	f := s.Files()
-	return &TLSOptions{
-		Config:         s.Config,
-		Timeout:        f.Timeout,
-		HandshakeFirst: f.HandshakeFirst,
-		HandshakeDelay: f.HandshakeDelay,
-		AllowPlain:     f.AllowPlain,
-		MapUser:        f.VerifyAndMap,
-		CheckKnownURLs: f.CheckKnownURLs,
-		PinnedCerts:    s.Pins(),
-		RateLimit:      f.RateLimit,
-	}
 }

@@ -1,8 +1,9 @@
-package node
+package transport
 
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -22,6 +23,7 @@ import (
 type frames struct {
 	*framed
 	ws      *websocket.Conn
+	tls     *tls.ConnectionState // nil without TLS
 	pool    *bufferPool
 	message io.Reader // what is being read, nil between two messages
 }
@@ -79,11 +81,12 @@ func (f *framing) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 }
 
 // init has the connection read and write in frames.
-func (f *frames) init(c *conn) {
-	f.pool, f.heard = &c.node.buffers, &c.heard
+func (f *frames) init(c *Conn) {
+	f.pool, f.heard = &c.engine.buffers, &c.heard
+	c.encryption.Store(f.tls)
 	granted := false
 	f.stays = func() bool {
-		if c.wake() {
+		if c.rearm() {
 			return true
 		}
 		// The connection ends, but what has begun to come may still be a message that counts.
@@ -131,13 +134,13 @@ func (f *frames) cause(err error) error {
 	case err == nil:
 		return nil
 	case websocket.CloseStatus(err) != -1:
-		return errEndOfStream
+		return io.EOF
 	case f.err != nil:
 		return f.err
 	case errors.Is(err, net.ErrClosed), errors.As(err, &failed):
 		return err
 	}
-	return &ending{reason: reasonProtocol, err: err}
+	return &Ending{Reason: ReasonProtocol, Err: err}
 }
 
 // Read implements net.Conn.
@@ -175,14 +178,14 @@ func (f *frames) write(pieces net.Buffers) error {
 
 // sayWhy tells the client, in a frame of its own, that the connection ends and why, unless the library has
 // found fault with its frames and told it. Nothing is written after it. Nobody may be writing.
-func (f *frames) sayWhy(e *ending) {
+func (f *frames) sayWhy(e *Ending) {
 	if f.told() {
 		f.silent.Store(true)
 		return
 	}
-	frame := []byte{0x88, byte(2 + len(e.reason))} // a final frame of type close
-	frame = binary.BigEndian.AppendUint16(frame, uint16(closeStatus(e.reason)))
-	frame = append(frame, e.reason...)
+	frame := []byte{0x88, byte(2 + len(e.Reason))} // a final frame of type close
+	frame = binary.BigEndian.AppendUint16(frame, uint16(closeStatus(e.Reason)))
+	frame = append(frame, e.Reason...)
 	f.SetWriteDeadline(time.Now().Add(lingerTime))
 	if !f.silent.Swap(true) {
 		_, _ = f.Conn.Write(frame) // whoever has gone need not know
@@ -200,17 +203,17 @@ func (f *frames) told() bool {
 }
 
 // closeStatus returns the status of the frame with which a connection is closed.
-func closeStatus(r closeReason) websocket.StatusCode {
+func closeStatus(r Reason) websocket.StatusCode {
 	switch r {
-	case reasonClientClosed:
+	case ReasonClientClosed:
 		return websocket.StatusNormalClosure
-	case reasonServerShutdown, reasonDraining, reasonStale, reasonReadError, reasonWriteError:
+	case ReasonServerShutdown, ReasonDraining, ReasonStale, ReasonReadError, ReasonWriteError:
 		return websocket.StatusGoingAway
-	case reasonProtocol, reasonBadClientProto:
+	case ReasonProtocol, ReasonBadClientProto:
 		return websocket.StatusProtocolError
-	case reasonMaxPayload:
+	case ReasonMaxPayload:
 		return websocket.StatusMessageTooBig
-	case reasonMissingHeaders:
+	case ReasonMissingHeaders:
 		return websocket.StatusInternalError
 	}
 	return websocket.StatusPolicyViolation
@@ -227,3 +230,19 @@ func (f *frames) CloseWrite() error {
 
 // release gives back what the library holds. The stream must have been closed.
 func (f *frames) release() { _ = f.ws.CloseNow() }
+
+// AcceptWebSocket answers a WebSocket request and returns the byte stream in it, for [Conn.Open]. The caller
+// checks the origin. hijacked reports, also on an error, whether the HTTP server has given up the connection.
+func AcceptWebSocket(w http.ResponseWriter, r *http.Request, compress bool) (nc net.Conn, hijacked bool, err error) {
+	mode := websocket.CompressionDisabled
+	if compress {
+		mode = websocket.CompressionNoContextTakeover
+	}
+	f := &framing{ResponseWriter: w}
+	ws, err := websocket.Accept(f, r, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: mode})
+	if err != nil {
+		return nil, f.stream != nil, err
+	}
+	ws.SetReadLimit(-1) // messages are parsed as they come, and the protocol has its own limits
+	return &frames{framed: f.stream, ws: ws, tls: r.TLS}, true, nil
+}

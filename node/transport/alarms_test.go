@@ -1,4 +1,4 @@
-package node
+package transport
 
 import (
 	"context"
@@ -15,10 +15,10 @@ func TestAlarmOrder(t *testing.T) {
 		s := newAlarms()
 		base := time.Now().Add(-time.Hour) // all are due
 		var rang []int
-		alarms := make([]alarm, rapid.IntRange(1, 20).Draw(rt, "alarms"))
+		alarms := make([]Alarm, rapid.IntRange(1, 20).Draw(rt, "alarms"))
 		at := make([]int, len(alarms)) // 0 is not set
 		for i := range alarms {
-			alarms[i].fire = func(time.Time) time.Time {
+			alarms[i].Fire = func(time.Time) time.Time {
 				rang = append(rang, i)
 				return time.Time{}
 			}
@@ -26,11 +26,11 @@ func TestAlarmOrder(t *testing.T) {
 		for range rapid.IntRange(0, 60).Draw(rt, "steps") {
 			i := rapid.IntRange(0, len(alarms)-1).Draw(rt, "alarm")
 			if alarms[i].dead {
-				s.set(&alarms[i], base) // has no effect any more
+				s.Set(&alarms[i], base) // has no effect any more
 			} else if at[i] = rapid.IntRange(0, 1000).Draw(rt, "at"); at[i] == 0 {
-				s.cancel(&alarms[i])
+				s.Cancel(&alarms[i])
 			} else {
-				s.set(&alarms[i], base.Add(time.Duration(at[i])*time.Second))
+				s.Set(&alarms[i], base.Add(time.Duration(at[i])*time.Second))
 			}
 		}
 		s.ring()
@@ -47,12 +47,12 @@ func TestAlarmOrder(t *testing.T) {
 
 func TestCancelWhileRinging(t *testing.T) {
 	s := newAlarms()
-	var a alarm
-	a.fire = func(now time.Time) time.Time {
-		s.cancel(&a)
+	var a Alarm
+	a.Fire = func(now time.Time) time.Time {
+		s.Cancel(&a)
 		return now
 	}
-	s.set(&a, time.Now())
+	s.Set(&a, time.Now())
 	s.ring()
 	if len(s.heap) != 0 {
 		t.Error("a cancelled alarm is still set")
@@ -63,17 +63,17 @@ func TestAlarmRingsAgain(t *testing.T) {
 	s := newAlarms()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
-	go func() { s.run(ctx); close(ended) }()
+	go func() { s.Run(ctx); close(ended) }()
 	rang := make(chan struct{})
 	n := 0
-	a := alarm{fire: func(now time.Time) time.Time {
+	a := Alarm{Fire: func(now time.Time) time.Time {
 		rang <- struct{}{}
 		if n++; n == 3 {
 			return time.Time{}
 		}
 		return now.Add(time.Millisecond)
 	}}
-	s.set(&a, time.Now().Add(time.Millisecond))
+	s.Set(&a, time.Now().Add(time.Millisecond))
 	for range 3 {
 		<-rang
 	}

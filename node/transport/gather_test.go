@@ -1,20 +1,17 @@
-package node
+package transport
 
 import "testing"
 
 func TestGathering(t *testing.T) {
-	n, err := New(Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	to := &n.newClient(newSink(t)).conn
-	small := &stream{buf: make([]byte, 100), msgs: 1}
-	large := &stream{buf: make([]byte, smallWrite+1), msgs: 1}
+	ours, _ := tcpPair(t)
+	to := open(t, ours)
+	small := &Buffer{Data: make([]byte, 100), msgs: 1}
+	large := &Buffer{Data: make([]byte, smallWrite+1), msgs: 1}
 	now := int64(gatherTime)
 	for i, step := range []struct {
 		from uint64
 		at   int64
-		s    *stream
+		s    *Buffer
 		want bool
 	}{
 		{1, now, small, false},
@@ -37,7 +34,7 @@ func TestGathering(t *testing.T) {
 		t.Errorf("%d bytes waiting, the second one writes to %d connections", waiting, len(two.conns))
 	}
 	one.write()
-	if msgs, _ := to.out.sent(); to.out.waiting() != 0 || msgs != 2 || to.out.writing {
+	if msgs := to.State().OutMsgs; to.out.waiting() != 0 || msgs != 2 || to.out.writing {
 		t.Errorf("%d bytes waiting after %d messages", to.out.waiting(), msgs)
 	}
 }

@@ -1,10 +1,9 @@
-package node
+package transport
 
 import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -36,78 +35,14 @@ type outbound struct {
 	msgs, bytes uint64 // messages sent and their payload bytes, for statistics
 }
 
-// piece is a part of a chunk that is to be written.
-type piece struct {
-	data  []byte
-	chunk *chunk
-}
-
-// chunk is memory that holds bytes for one or more connections. It counts against the budget of the
-// node until the last of them has written its part.
-type chunk struct {
-	budget *pendingBudget
-	pool   *bufferPool
-	buf    *buffer
-	refs   atomic.Int32
-}
-
-// pendingBudget is the memory that waits for all connections of a node.
-type pendingBudget struct {
-	limit  atomic.Int64
-	bytes  atomic.Int64 // of memory, counted once if several connections share it
-	queued atomic.Int64 // the bytes in all queues together
-	queues atomic.Int64 // connections with something in their queue
-}
-
-// exceeded reports whether the budget is used up and a connection with n bytes in its queue is one
-// of those with the most.
-func (b *pendingBudget) exceeded(n int) bool {
-	return b.bytes.Load() > b.limit.Load() && int64(n)*b.queues.Load() >= b.queued.Load()
-}
-
-// short reports whether n bytes in the queue of a connection are more than half of what is left of the budget. So one
-// connection gets along with a third of it, many with most of it, and there is always room for what publishers send
-// before they are slowed down.
-func (b *pendingBudget) short(n int) bool {
-	return int64(n) > (b.limit.Load()-b.bytes.Load())/2
-}
-
-// overdrawn reports whether a good deal more waits than the budget has.
-func (b *pendingBudget) overdrawn() bool {
-	limit := b.limit.Load()
-	return b.bytes.Load() > limit+limit/8
-}
-
-// resized notes that the queue of a connection went from one length in bytes to another.
-func (b *pendingBudget) resized(from, to int) {
-	b.queued.Add(int64(to - from))
-	switch {
-	case from == 0 && to > 0:
-		b.queues.Add(1)
-	case from > 0 && to == 0:
-		b.queues.Add(-1)
-	}
-}
-
-func (c *conn) newChunk(n int) *chunk {
-	k := &chunk{budget: &c.node.budget, pool: &c.node.buffers, buf: c.node.buffers.getTight(n)}
-	k.refs.Store(1)
-	k.budget.bytes.Add(int64(len(k.buf.data)))
-	return k
-}
-
-func (k *chunk) release() {
-	if k.refs.Add(-1) == 0 {
-		k.budget.bytes.Add(-int64(len(k.buf.data)))
-		k.pool.put(k.buf)
-	}
-}
-
-// send writes the bytes of s to the connection, or queues them if somebody else is writing or the
+// Send writes the bytes of s to the connection, or queues them if somebody else is writing or the
 // socket is full. It never blocks, and returns the number of bytes that wait.
-func (c *conn) send(s *stream) (waiting int) {
+func (c *Conn) Send(s *Buffer) (waiting int) {
+	if c.sink != nil {
+		return c.sendToSink(s)
+	}
 	o := &c.out
-	b := s.buf
+	b := s.Data
 	if !c.accept(s) {
 		return 0
 	}
@@ -119,7 +54,7 @@ func (c *conn) send(s *stream) (waiting int) {
 
 	n, err := c.sock.tryWrite(b)
 	if err != nil {
-		c.cut(&ending{reason: reasonWriteError, err: err})
+		c.Cut(&Ending{Reason: ReasonWriteError, Err: err})
 		return 0
 	}
 
@@ -129,7 +64,7 @@ func (c *conn) send(s *stream) (waiting int) {
 		return 0
 	}
 	if n < len(b) && !o.cut {
-		o.push(&c.node.budget, c.keep(s, n, false), true)
+		o.push(&c.engine.budget, c.keep(s, n, false), true)
 	}
 	waiting = o.size
 	c.startDrain()
@@ -139,7 +74,7 @@ func (c *conn) send(s *stream) (waiting int) {
 
 // offer is send for a caller that writes later: it queues the bytes, which go to many or not, and
 // reports whether the caller has to write the queue, by combine.
-func (c *conn) offer(s *stream, many bool) (waiting int, mine bool) {
+func (c *Conn) offer(s *Buffer, many bool) (waiting int, mine bool) {
 	o := &c.out
 	if !c.accept(s) {
 		return 0, false
@@ -150,12 +85,12 @@ func (c *conn) offer(s *stream, many bool) (waiting int, mine bool) {
 }
 
 // accept counts s as sent and takes the lock, unless there is nothing to send or it is refused.
-func (c *conn) accept(s *stream) bool {
-	if len(s.buf) == 0 {
+func (c *Conn) accept(s *Buffer) bool {
+	if len(s.Data) == 0 {
 		return false
 	}
-	if c.node.trace.Load() {
-		c.traceOut(s.buf)
+	if c.engine.Tracing() {
+		c.owner.Sending(s.Data)
 	}
 	o := &c.out
 	o.mu.Lock()
@@ -169,37 +104,17 @@ func (c *conn) accept(s *stream) bool {
 	return true
 }
 
-// sendLine is send for a few bytes that belong to no message.
-func (c *conn) sendLine(b []byte) {
-	c.send(&stream{buf: b, lines: true})
-}
-
-// outboundState is an outbound at one moment.
-type outboundState struct {
-	pending     int
-	last        int64
-	msgs, bytes uint64
-}
-
-func (o *outbound) state() outboundState {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return outboundState{o.size, o.at, o.msgs, o.bytes}
-}
-
-// sent returns the number of messages sent and of their bytes of payload.
-func (o *outbound) sent() (msgs, bytes uint64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.msgs, o.bytes
+// SendLine is send for a few bytes that belong to no message.
+func (c *Conn) SendLine(b []byte) {
+	c.Send(&Buffer{Data: b, lines: true})
 }
 
 // enqueue adds s, which goes to many or not, to the queue, releases the lock, and returns the number
 // of bytes that wait.
-func (c *conn) enqueue(s *stream, many bool) int {
+func (c *Conn) enqueue(s *Buffer, many bool) int {
 	o := &c.out
-	if !o.gather(&c.node.budget, s.buf) {
-		o.push(&c.node.budget, c.keep(s, 0, many), false)
+	if !o.gather(&c.engine.budget, s.Data) {
+		o.push(&c.engine.budget, c.keep(s, 0, many), false)
 	}
 	size := o.size
 	o.mu.Unlock()
@@ -209,18 +124,12 @@ func (c *conn) enqueue(s *stream, many bool) int {
 
 // drops reports whether messages are dropped rather than queued, because publishers are not to be
 // paused for this connection. The caller holds the lock.
-func (c *conn) drops(s *stream) bool {
-	opts := c.node.options()
-	if c.isSystem {
-		return c.out.size > min(systemPending, opts.crowded())
+func (c *Conn) drops(s *Buffer) bool {
+	l := c.limits.Load()
+	if l.DropAbove > 0 {
+		return c.out.size > l.DropAbove
 	}
-	return opts.NoFastProducerStall && !s.lines && c.node.crowded(c.out.size)
-}
-
-// crowded reports whether so much waits for a connection that publishers to it are slowed down. Otherwise it would be
-// cut before it had the time to read.
-func (n *Node) crowded(waiting int) bool {
-	return waiting > 0 && (waiting > n.options().crowded() || n.budget.short(waiting))
+	return l.NoStall && !s.lines && c.isCongested(c.out.size)
 }
 
 // waiting returns the number of bytes that wait.
@@ -230,20 +139,18 @@ func (o *outbound) waiting() int {
 	return o.size
 }
 
-// checkPending cuts the connection as a slow consumer if too much is waiting for it, or others if that is too much
-// for all together. A route carries what many clients send and subscribe to, so it may take a good deal more than
-// one of them; one that does not get on is found by the deadline of its writes. Clients that fill the budget cut no
-// route.
-func (c *conn) checkPending(size int) {
-	if c.isSystem {
+// checkPending cuts the connection as a slow consumer if its backlog is too large. It cuts others if all
+// backlogs together exceed the budget.
+func (c *Conn) checkPending(size int) {
+	l := c.limits.Load()
+	if l.DropAbove > 0 {
 		return
 	}
-	crowded, exceeded := size > c.node.options().MaxPending, c.node.budget.exceeded(size)
-	switch {
-	case crowded && (exceeded || !c.isRoute):
-		c.cutSlow(reasonSlowPending, size, fmt.Errorf("%d bytes waiting", size))
-	case exceeded && !c.isRoute:
-		c.node.relieve(c, size)
+	switch exceeded := c.engine.budget.exceeded(size); {
+	case size > l.MaxPending && (exceeded || !l.Patient):
+		c.cutSlow(ReasonSlowPending, size, fmt.Errorf("%d bytes waiting", size))
+	case exceeded && !l.Patient:
+		c.engine.relieve(c, size)
 	}
 }
 
@@ -263,19 +170,19 @@ func (o *outbound) gather(budget *pendingBudget, b []byte) bool {
 
 // keep copies s so that what follows the first bytes outlives the batch. A large copy, or one that
 // many need, is made once for all connections that get the same bytes.
-func (c *conn) keep(s *stream, from int, many bool) piece {
-	if len(s.buf) <= smallWrite && !many || s.holed() {
+func (c *Conn) keep(s *Buffer, from int, many bool) piece {
+	if len(s.Data) <= smallWrite && !many || s.Private {
 		// The chunk is this connection's own, so later bytes may be gathered behind these.
-		rest := s.buf[from:]
+		rest := s.Data[from:]
 		k := c.newChunk(len(rest))
 		return piece{k.buf.data[:copy(k.buf.data, rest)], k}
 	}
 	if s.kept == nil {
-		s.kept = c.newChunk(len(s.buf))
-		copy(s.kept.buf.data, s.buf)
+		s.kept = c.newChunk(len(s.Data))
+		copy(s.kept.buf.data, s.Data)
 	}
 	s.kept.refs.Add(1)
-	return piece{s.kept.buf.data[from:len(s.buf):len(s.buf)], s.kept}
+	return piece{s.kept.buf.data[from:len(s.Data):len(s.Data)], s.kept}
 }
 
 func (o *outbound) resize(budget *pendingBudget, by int) {
@@ -312,14 +219,14 @@ func (o *outbound) take(budget *pendingBudget, n int) (taken []piece) {
 // combine writes what others have queued while this goroutine was writing, and releases the lock
 // that the caller holds. It stops after a few rounds: the connections that keep this one busy must
 // not keep the reader from its own.
-func (c *conn) combine() {
+func (c *Conn) combine() {
 	o := &c.out
 	for round := 0; len(o.queue) > 0; round++ {
 		if round == maxCombined {
 			c.startDrain()
 			return
 		}
-		pieces := o.take(&c.node.budget, maxDrainWrite)
+		pieces := o.take(&c.engine.budget, maxDrainWrite)
 		o.mu.Unlock()
 		for i, p := range pieces {
 			n, err := c.sock.tryWrite(p.data)
@@ -329,12 +236,12 @@ func (c *conn) combine() {
 			}
 			if err != nil {
 				releaseAll(pieces[i:])
-				c.cut(&ending{reason: reasonWriteError, err: err})
+				c.Cut(&Ending{Reason: ReasonWriteError, Err: err})
 				return
 			}
 			pieces[i].data = p.data[n:]
 			o.mu.Lock()
-			o.unread(&c.node.budget, pieces[i:])
+			o.unread(&c.engine.budget, pieces[i:])
 			c.startDrain()
 			return
 		}
@@ -357,23 +264,17 @@ func (o *outbound) unread(budget *pendingBudget, pieces []piece) {
 	o.queue = append(append([]piece(nil), pieces...), o.queue...)
 }
 
-func releaseAll(pieces []piece) {
-	for _, p := range pieces {
-		p.chunk.release()
-	}
-}
-
 // startDrain starts the goroutine that writes the queue, and releases the lock that the caller
 // holds. The caller has set writing and leaves it to that goroutine.
-func (c *conn) startDrain() {
+func (c *Conn) startDrain() {
 	c.out.mu.Unlock()
-	c.node.wg.Go(c.drain)
+	c.engine.Goroutines.Go(c.drain)
 }
 
 // drain writes the queue until it is empty. It is the only place that waits for a slow receiver.
-func (c *conn) drain() {
+func (c *Conn) drain() {
 	o := &c.out
-	budget := &c.node.budget
+	budget := &c.engine.budget
 	for {
 		o.mu.Lock()
 		if len(o.queue) == 0 && !c.sock.behind() {
@@ -399,9 +300,9 @@ func (c *conn) drain() {
 		releaseAll(pieces)
 		if err != nil {
 			if isTimeout(err) {
-				c.cutSlow(reasonSlowWrite, total+o.waiting(), fmt.Errorf("%d bytes not written within %v", min(total, maxDrainWrite), c.writeDeadline()))
+				c.cutSlow(ReasonSlowWrite, total+o.waiting(), fmt.Errorf("%d bytes not written within %v", min(total, maxDrainWrite), c.writeDeadline()))
 			} else {
-				c.cut(&ending{reason: reasonWriteError, err: err})
+				c.Cut(&Ending{Reason: ReasonWriteError, Err: err})
 			}
 			return
 		}
@@ -410,7 +311,7 @@ func (c *conn) drain() {
 
 // writeInSteps writes pieces of so many bytes together. A single one that is larger than a write with a deadline covers is
 // written in parts, so that a slow path has time for it.
-func (c *conn) writeInSteps(pieces net.Buffers, total int) error {
+func (c *Conn) writeInSteps(pieces net.Buffers, total int) error {
 	for {
 		c.sock.nc.SetWriteDeadline(time.Now().Add(c.writeDeadline()))
 		if len(pieces) > 1 || total <= maxDrainWrite {
@@ -434,7 +335,7 @@ func (o *outbound) signalDrained() {
 
 // flush refuses further bytes and waits until those that wait are written, but no longer than
 // timeout. It reports whether they were.
-func (c *conn) flush(timeout time.Duration) bool {
+func (c *Conn) flush(timeout time.Duration) bool {
 	o := &c.out
 	o.mu.Lock()
 	o.closed = true
@@ -448,7 +349,7 @@ func (c *conn) flush(timeout time.Duration) bool {
 
 // settle waits until nothing waits to be written any more, but no longer than timeout. It reports
 // whether that was so, and holds the lock then. Only the reader may call it.
-func (c *conn) settle(timeout time.Duration) bool {
+func (c *Conn) settle(timeout time.Duration) bool {
 	o := &c.out
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
@@ -474,4 +375,27 @@ func (o *outbound) discard(budget *pendingBudget) {
 	o.closed, o.cut = true, true
 	o.signalDrained()
 	releaseAll(o.take(budget, o.size))
+}
+
+// isCongested reports whether a backlog of this size slows publishers down. Without that, the connection
+// would be cut before it had the time to read.
+func (c *Conn) isCongested(pending int) bool {
+	return pending > 0 && (pending > c.limits.Load().MaxPending/4*3 || c.engine.budget.short(pending))
+}
+
+// sendToSink passes s to the sink and returns the sink's backlog. The lock keeps two senders apart.
+func (c *Conn) sendToSink(s *Buffer) int {
+	if !c.accept(s) {
+		return 0
+	}
+	defer c.out.mu.Unlock()
+	c.sink.Take(s.Data)
+	return c.sink.Pending()
+}
+
+// describe fills in the part of a state that is about sending.
+func (o *outbound) describe(s *State) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s.Pending, s.LastSent, s.OutMsgs, s.OutBytes = o.size, o.at, o.msgs, o.bytes
 }

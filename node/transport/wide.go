@@ -1,4 +1,4 @@
-package node
+package transport
 
 import (
 	"runtime"
@@ -14,7 +14,7 @@ const wideFanOut = 2048
 // waits for the last one, so that it cannot run away from what the receivers take.
 type wideFlush struct {
 	wg    sync.WaitGroup
-	conns []*conn // whose queues are to be written
+	conns []*Conn // whose queues are to be written
 }
 
 // start waits for the last flush and makes ready for the next.
@@ -24,7 +24,7 @@ func (f *wideFlush) start() {
 }
 
 // add queues s for a connection, and returns the number of bytes that wait.
-func (f *wideFlush) add(c *conn, s *stream) (waiting int) {
+func (f *wideFlush) add(c *Conn, s *Buffer) (waiting int) {
 	waiting, mine := c.offer(s, true)
 	if mine {
 		f.conns = append(f.conns, c)
@@ -33,14 +33,14 @@ func (f *wideFlush) add(c *conn, s *stream) (waiting int) {
 }
 
 // run starts the goroutines, which leave half of the processors to others.
-func (f *wideFlush) run(n *Node) {
+func (f *wideFlush) run(e *Engine) {
 	workers := max(1, runtime.GOMAXPROCS(0)/2)
 	share := (len(f.conns) + workers - 1) / workers
 	for rest := f.conns; len(rest) > 0; {
 		part := rest[:min(share, len(rest))]
 		rest = rest[len(part):]
 		f.wg.Add(1)
-		n.wg.Go(func() {
+		e.Goroutines.Go(func() {
 			defer f.wg.Done()
 			for _, c := range part {
 				c.out.mu.Lock()

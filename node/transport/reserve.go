@@ -1,4 +1,4 @@
-package node
+package transport
 
 import (
 	"context"
@@ -9,11 +9,11 @@ import (
 	"syscall"
 )
 
-// reservation is a TCP port that belongs to the node but that nobody can connect to yet. A client
+// Port is a TCP port that belongs to the node but that nobody can connect to yet. A client
 // that comes before the node is ready is refused, and turns to another server at once, instead of
 // waiting in vain for INFO.
-type reservation struct {
-	addr *net.TCPAddr
+type Port struct {
+	Addr *net.TCPAddr
 	file *os.File
 
 	mu       sync.Mutex   // guards the rest
@@ -21,8 +21,8 @@ type reservation struct {
 	closed   bool
 }
 
-// reserve binds host and port, of which 0 is any free one.
-func reserve(ctx context.Context, host, port string) (*reservation, error) {
+// Reserve binds host and port, of which 0 is any free one.
+func Reserve(ctx context.Context, host, port string) (*Port, error) {
 	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	if err != nil {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: err}
@@ -40,11 +40,11 @@ func reserve(ctx context.Context, host, port string) (*reservation, error) {
 	if ip.IP.IsUnspecified() && hasBothFamilies() {
 		ip.IP = net.IPv6unspecified // any address, also those of IPv4, as everywhere in Go
 	}
-	r := &reservation{addr: &net.TCPAddr{IP: ip.IP, Port: number, Zone: ip.Zone}}
-	failed := func(call string, err error) (*reservation, error) {
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: r.addr, Err: os.NewSyscallError(call, err)}
+	r := &Port{Addr: &net.TCPAddr{IP: ip.IP, Port: number, Zone: ip.Zone}}
+	failed := func(call string, err error) (*Port, error) {
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: r.Addr, Err: os.NewSyscallError(call, err)}
 	}
-	family, to := sockaddr(r.addr)
+	family, to := sockaddr(r.Addr)
 	fd, err := newSocket(family)
 	if err != nil {
 		return failed("socket", err)
@@ -54,7 +54,7 @@ func reserve(ctx context.Context, host, port string) (*reservation, error) {
 		r.file.Close()
 		return failed("setsockopt", err)
 	}
-	if family == syscall.AF_INET6 && r.addr.IP.IsUnspecified() {
+	if family == syscall.AF_INET6 && r.Addr.IP.IsUnspecified() {
 		_ = acceptIPv4(fd) // where that cannot be had, [::] stands for IPv6 alone
 	}
 	if err := syscall.Bind(fd, to); err != nil {
@@ -68,9 +68,9 @@ func reserve(ctx context.Context, host, port string) (*reservation, error) {
 	}
 	switch b := bound.(type) {
 	case *syscall.SockaddrInet4:
-		r.addr.Port = b.Port
+		r.Addr.Port = b.Port
 	case *syscall.SockaddrInet6:
-		r.addr.Port = b.Port
+		r.Addr.Port = b.Port
 	}
 	return r, nil
 }
@@ -117,8 +117,8 @@ func sockaddr(addr *net.TCPAddr) (family int, to syscall.Sockaddr) {
 // own, which is usually lower.
 const backlog = 1 << 15
 
-// listen lets clients connect.
-func (r *reservation) listen() (net.Listener, error) {
+// Listen lets clients connect.
+func (r *Port) Listen() (net.Listener, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -133,7 +133,7 @@ func (r *reservation) listen() (net.Listener, error) {
 		return nil, err
 	}
 	if failed != nil {
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: r.addr, Err: os.NewSyscallError("listen", failed)}
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: r.Addr, Err: os.NewSyscallError("listen", failed)}
 	}
 	l, err := net.FileListener(r.file)
 	if err != nil {
@@ -143,8 +143,8 @@ func (r *reservation) listen() (net.Listener, error) {
 	return l, r.file.Close() // l has a descriptor of its own
 }
 
-// close gives the port back. It may be called more than once.
-func (r *reservation) close() {
+// Close gives the port back. It may be called more than once.
+func (r *Port) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {

@@ -1,4 +1,4 @@
-package node
+package transport
 
 import (
 	"fmt"
@@ -25,7 +25,7 @@ type arrivals struct {
 
 	mu     sync.Mutex // guards the rest; a leaf
 	taken  int        // bytes
-	inside map[*conn]arrival
+	inside map[*Conn]arrival
 	queue  []queuedArrival // who came first is first
 }
 
@@ -36,28 +36,25 @@ type arrival struct {
 }
 
 type queuedArrival struct {
-	conn *conn
+	conn *Conn
 	size int
 	turn chan struct{} // closed when there is room
 }
 
-func (a *arrivals) init(budget *pendingBudget) {
-	a.budget, a.pause, a.inside = budget, arrivalPause, make(map[*conn]arrival)
+func (a *arrivals) init(budget *pendingBudget, pause time.Duration) {
+	a.budget, a.pause, a.inside = budget, pause, make(map[*Conn]arrival)
 }
 
 // makeRoom is called before the rest of a large message is read, and waits until there is room for it. An error says that
 // the connection is to end.
-func (c *conn) makeRoom() error {
-	need := len(c.in.unread()) + 1
-	if c.current != nil {
-		need = max(need, c.current.parser.Want())
-	}
+func (c *Conn) makeRoom(want int) error {
+	need := max(len(c.in.unread())+1, want)
 	size := largeArrival
 	for size < need {
 		size *= 4 // as inbound does
 	}
 	c.hasRoom = true
-	turn := c.node.arrivals.enter(c, size)
+	turn := c.engine.arrivals.enter(c, size)
 	if turn == nil {
 		return nil
 	}
@@ -73,21 +70,21 @@ func (c *conn) makeRoom() error {
 			if c.ending.Load() != nil {
 				return os.ErrDeadlineExceeded // as from a read
 			}
-			c.node.arrivals.endStalled(now)
+			c.engine.arrivals.endStalled(now)
 		}
 	}
 }
 
 // leaveRoom gives others the room that the connection has or waits for.
-func (c *conn) leaveRoom() {
+func (c *Conn) leaveRoom() {
 	if c.hasRoom {
 		c.hasRoom = false
-		c.node.arrivals.leave(c)
+		c.engine.arrivals.leave(c)
 	}
 }
 
 // enter returns nil if there is room, or else what is closed when there is.
-func (a *arrivals) enter(c *conn, size int) (turn chan struct{}) {
+func (a *arrivals) enter(c *Conn, size int) (turn chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.queue) == 0 && a.fits(size) {
@@ -99,7 +96,7 @@ func (a *arrivals) enter(c *conn, size int) (turn chan struct{}) {
 	return turn
 }
 
-func (a *arrivals) leave(c *conn) {
+func (a *arrivals) leave(c *Conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if m, ok := a.inside[c]; ok {
@@ -128,7 +125,7 @@ func (a *arrivals) bytes() int64 {
 	return int64(a.taken)
 }
 
-func (a *arrivals) admit(c *conn, size int) {
+func (a *arrivals) admit(c *Conn, size int) {
 	a.taken += size
 	a.inside[c] = arrival{size, time.Now()}
 }
@@ -142,9 +139,9 @@ func (a *arrivals) endStalled(now time.Time) {
 		took := now.Sub(m.since)
 		silent := min(took, now.Sub(time.Unix(0, c.heard.Load())))
 		if silent > a.pause || took > c.writeDeadline()*time.Duration(1+m.size/maxDrainWrite) {
-			c.end(&ending{
-				reason: reasonSlowPublisher,
-				err:    fmt.Errorf("after %v a message has not arrived as a whole, and others wait for its memory", took.Round(time.Millisecond)),
+			c.End(&Ending{
+				Reason: ReasonSlowPublisher,
+				Err:    fmt.Errorf("after %v a message has not arrived as a whole, and others wait for its memory", took.Round(time.Millisecond)),
 			})
 		}
 	}

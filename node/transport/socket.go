@@ -1,6 +1,7 @@
-package node
+package transport
 
 import (
+	"io"
 	"net"
 	"os"
 	"syscall"
@@ -88,7 +89,7 @@ func (s *socket) rawRead(fd uintptr) bool {
 		case err != nil:
 			s.readErr = err
 		default:
-			s.readErr = errEndOfStream
+			s.readErr = io.EOF
 		}
 		return true
 	}
@@ -107,11 +108,11 @@ func (s *socket) wait(yes bool) bool {
 	return true
 }
 
-// unacknowledged returns how often something was sent again that the other side has not acknowledged, and how
+// Unacknowledged returns how often something was sent again that the other side has not acknowledged, and how
 // long ago it has acknowledged something, 0 if nothing is known or overdue.
-func (s *socket) unacknowledged() (repeats int, silence time.Duration) {
-	if s.raw != nil {
-		_ = s.raw.Control(func(fd uintptr) { repeats, silence = unacknowledged(fd) }) // an error says that it is closed
+func (c *Conn) Unacknowledged() (repeats int, silence time.Duration) {
+	if raw := c.sock.raw; raw != nil {
+		_ = raw.Control(func(fd uintptr) { repeats, silence = unacknowledged(fd) }) // an error says that it is closed
 	}
 	return repeats, silence
 }

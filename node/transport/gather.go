@@ -1,4 +1,4 @@
-package node
+package transport
 
 import (
 	"runtime"
@@ -15,12 +15,12 @@ const gatherTime = 50 * time.Microsecond
 // ready to, which may add theirs, and then write once. If none is ready, nothing waits.
 type gathering struct {
 	now   int64 // of the batch
-	conns []*conn
+	conns []*Conn
 }
 
 // wants reports whether s is to wait for what others have for c.
-func (g *gathering) wants(c *conn, from uint64, s *stream) bool {
-	return len(s.buf) <= smallWrite && c.out.sharedBy(from, g.now)
+func (g *gathering) wants(c *Conn, from uint64, s *Buffer) bool {
+	return len(s.Data) <= smallWrite && c.out.sharedBy(from, g.now)
 }
 
 // sharedBy notes that a connection sends something, and reports whether another one did so just now.
@@ -33,7 +33,7 @@ func (o *outbound) sharedBy(from uint64, now int64) bool {
 }
 
 // add queues s for a connection, and returns the number of bytes that wait.
-func (g *gathering) add(c *conn, s *stream) (waiting int) {
+func (g *gathering) add(c *Conn, s *Buffer) (waiting int) {
 	waiting, mine := c.offer(s, false)
 	if mine {
 		g.conns = append(g.conns, c)

@@ -1,4 +1,4 @@
-package node
+package transport
 
 import (
 	"container/heap"
@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// alarms calls functions at set times, all from one goroutine, so that a connection needs neither
+// Alarms calls functions at set times, all from one goroutine, so that a connection needs neither
 // a goroutine nor a timer of its own to be pinged.
-type alarms struct {
+type Alarms struct {
 	wake chan struct{}
 
 	mu   sync.Mutex // guards heap and the fields of every alarm in it
 	heap alarmHeap
 }
 
-// alarm is one function to call. fire must not block; it returns the time of the next call, or the
+// Alarm is one function to call. fire must not block; it returns the time of the next call, or the
 // zero time if there is none.
-type alarm struct {
-	fire  func(now time.Time) time.Time
+type Alarm struct {
+	Fire  func(now time.Time) time.Time
 	at    time.Time
 	index int // in the heap, from 1; 0 if it is not set
 	dead  bool
 }
 
-func newAlarms() *alarms { return &alarms{wake: make(chan struct{}, 1)} }
+func newAlarms() *Alarms { return &Alarms{wake: make(chan struct{}, 1)} }
 
-// set makes a ring at the given time, instead of the one set before; at the zero time it does not ring.
-func (s *alarms) set(a *alarm, at time.Time) {
+// Set makes a ring at the given time, instead of the one set before; at the zero time it does not ring.
+func (s *Alarms) Set(a *Alarm, at time.Time) {
 	s.mu.Lock()
 	if !a.dead {
 		s.place(a, at)
@@ -43,8 +43,8 @@ func (s *alarms) set(a *alarm, at time.Time) {
 	}
 }
 
-// cancel keeps a from ever ringing again. fire may still be running when it returns.
-func (s *alarms) cancel(a *alarm) {
+// Cancel keeps a from ever ringing again. fire may still be running when it returns.
+func (s *Alarms) Cancel(a *Alarm) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.place(a, time.Time{})
@@ -52,7 +52,7 @@ func (s *alarms) cancel(a *alarm) {
 }
 
 // place puts a where it belongs in the heap; the zero time takes it out.
-func (s *alarms) place(a *alarm, at time.Time) {
+func (s *Alarms) place(a *Alarm, at time.Time) {
 	a.at = at
 	switch {
 	case at.IsZero() && a.index != 0:
@@ -65,8 +65,8 @@ func (s *alarms) place(a *alarm, at time.Time) {
 	}
 }
 
-// run rings the alarms until ctx ends.
-func (s *alarms) run(ctx context.Context) {
+// Run rings the alarms until ctx ends.
+func (s *Alarms) Run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -81,7 +81,7 @@ func (s *alarms) run(ctx context.Context) {
 }
 
 // ring calls all functions that are due and returns the time until the next.
-func (s *alarms) ring() time.Duration {
+func (s *Alarms) ring() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.heap) > 0 {
@@ -92,7 +92,7 @@ func (s *alarms) ring() time.Duration {
 		}
 		s.place(a, time.Time{})
 		s.mu.Unlock()
-		next := a.fire(now)
+		next := a.Fire(now)
 		s.mu.Lock()
 		// An alarm that was set again in the meantime keeps that time.
 		if a.index == 0 && !a.dead && !next.IsZero() {
@@ -103,7 +103,7 @@ func (s *alarms) ring() time.Duration {
 }
 
 // alarmHeap is a container/heap of alarms, the next one first.
-type alarmHeap []*alarm
+type alarmHeap []*Alarm
 
 func (h alarmHeap) Len() int           { return len(h) }
 func (h alarmHeap) Less(i, j int) bool { return h[i].at.Before(h[j].at) }
@@ -113,7 +113,7 @@ func (h alarmHeap) Swap(i, j int) {
 }
 
 func (h *alarmHeap) Push(x any) {
-	a := x.(*alarm)
+	a := x.(*Alarm)
 	*h = append(*h, a)
 	a.index = len(*h)
 }
@@ -125,4 +125,11 @@ func (h *alarmHeap) Pop() any {
 	*h = old[:len(old)-1]
 	a.index = 0
 	return a
+}
+
+// IsSet reports whether a is going to ring.
+func (s *Alarms) IsSet(a *Alarm) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return a.index != 0
 }

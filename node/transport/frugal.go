@@ -1,4 +1,4 @@
-package node
+package transport
 
 import (
 	"errors"
@@ -28,8 +28,14 @@ func rest(pause time.Duration) time.Duration {
 	return min(2*pause, longestPause)
 }
 
-func (n *Node) frugal(l net.Listener) net.Listener {
-	return &frugal{TCPListener: l.(*net.TCPListener), short: &n.short}
+// WithSpareFile returns a listener that can still accept, in order to refuse, when the process is out of file
+// descriptors.
+func (e *Engine) WithSpareFile(l net.Listener) net.Listener {
+	tcp, ok := l.(*net.TCPListener)
+	if !ok {
+		return l
+	}
+	return &frugal{TCPListener: tcp, short: &e.short}
 }
 
 // Accept implements [net.Listener]. If short is set afterwards, somebody should give a descriptor back.
@@ -86,15 +92,4 @@ func openSpare() *os.File {
 // isExhausted reports whether the process, or the machine, has no descriptor left.
 func isExhausted(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
-}
-
-// relieveShortage is called when no descriptor is left. It says why clients are refused, and ends a connection that may never
-// become that of a client.
-func (n *Node) relieveShortage() {
-	if n.refusedLines.Allow(time.Now(), "descriptors") {
-		n.log.Error("No file descriptor is left for another connection, so clients are refused. Raise LimitNOFILE or ulimit -n")
-	}
-	if c := n.webRequests.Shed(0); c != nil {
-		c.Evict()
-	}
 }

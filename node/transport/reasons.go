@@ -1,0 +1,60 @@
+package transport
+
+import (
+	"errors"
+	"os"
+	"time"
+)
+
+// Reason says why a connection ended. The texts are those that monitoring tools of NATS know.
+type Reason string
+
+const (
+	ReasonClientClosed          Reason = "Client Closed"
+	ReasonAuthTimeout           Reason = "Authentication Timeout"
+	ReasonAuthFailure           Reason = "Authentication Failure"
+	ReasonCredentialsRevoked    Reason = "Credentials Revoked"
+	ReasonSlowPending           Reason = "Slow Consumer (Pending Bytes)"
+	ReasonSlowWrite             Reason = "Slow Consumer (Write Deadline)"
+	ReasonSlowPublisher         Reason = "Slow Publisher"
+	ReasonWriteError            Reason = "Write Error"
+	ReasonReadError             Reason = "Read Error"
+	ReasonStale                 Reason = "Stale Connection"
+	ReasonProtocol              Reason = "Protocol Violation"
+	ReasonMaxConnections        Reason = "Maximum Connections Exceeded"
+	ReasonMaxAccountConnections Reason = "Maximum Account Connections Exceeded"
+	ReasonMaxPayload            Reason = "Maximum Message Payload Exceeded"
+	ReasonMaxControlLine        Reason = "Maximum Control Line Exceeded"
+	ReasonServerShutdown        Reason = "Server Shutdown"
+	ReasonKicked                Reason = "Kicked"
+	ReasonDraining              Reason = "Server Draining"
+	ReasonBadClientProto        Reason = "Bad Client Protocol Version"
+	ReasonClusterName           Reason = "Cluster Name Conflict"
+	ReasonDuplicateRoute        Reason = "Duplicate Route"
+	ReasonDuplicateName         Reason = "Duplicate Server Name"
+	ReasonSelfRoute             Reason = "Route To Self"
+	ReasonWrongPort             Reason = "Incorrect Port"
+	ReasonRouteRemoved          Reason = "Route Removed"
+	ReasonTLSHandshake          Reason = "TLS Handshake Failure"
+	ReasonPanic                 Reason = "Internal Error"
+	ReasonMissingHeaders        Reason = "No Responders Requires Headers"
+)
+
+// Ending is how a connection ends: the reason, and the text that the other side is told, if any.
+type Ending struct {
+	Reason Reason
+	Text   string
+	Err    error         // what happened, for the log
+	Delay  time.Duration // for how long the other side waits for the text
+
+	Pending int // bytes that a slow consumer had not taken
+}
+
+func (e *Ending) Error() string {
+	if e.Err != nil {
+		return string(e.Reason) + ": " + e.Err.Error()
+	}
+	return string(e.Reason)
+}
+
+func isTimeout(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }

@@ -1,0 +1,51 @@
+package transport
+
+import (
+	"errors"
+	"io"
+	"net"
+	"time"
+)
+
+// Sink receives the bytes of a connection within the process, without a copy and without a goroutine.
+type Sink interface {
+	// Take receives whole operations: all that one sender has for the sink in one batch. It runs in the
+	// sender's goroutine, one call at a time. It must copy what it keeps, and must neither wait nor send.
+	Take(b []byte)
+	// Pending returns how many of the bytes taken are not dealt with yet. Publishers are slowed down by it as
+	// by the backlog of a socket. Any goroutine may call it.
+	Pending() int
+}
+
+// ToSink returns a stream for [Conn.Open] that ends in s. It cannot be read.
+func ToSink(s Sink) net.Conn { return &localConn{Writer: io.Discard, sink: s} }
+
+// ToWriter returns a stream for [Conn.Open] that ends in w. Bytes are queued and a separate goroutine writes
+// them, so w may block. It cannot be read.
+func ToWriter(w io.Writer) net.Conn { return &localConn{Writer: w} }
+
+// localConn is a [net.Conn] within the process that only receives.
+type localConn struct {
+	io.Writer
+	sink Sink
+}
+
+func (*localConn) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
+
+func (*localConn) Close() error { return nil }
+
+func (*localConn) LocalAddr() net.Addr { return localAddr{} }
+
+func (*localConn) RemoteAddr() net.Addr { return localAddr{} }
+
+func (*localConn) SetDeadline(time.Time) error { return nil }
+
+func (*localConn) SetReadDeadline(time.Time) error { return nil }
+
+func (*localConn) SetWriteDeadline(time.Time) error { return nil }
+
+type localAddr struct{}
+
+func (localAddr) Network() string { return "system" }
+
+func (localAddr) String() string { return "system" }
