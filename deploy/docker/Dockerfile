@@ -1,4 +1,4 @@
-# An image with nothing in it but shoal. From the root of the repository:
+# An image that contains only shoal. Build it from the root of the repository:
 #
 #   docker build -f deploy/docker/Dockerfile -t shoal .
 
@@ -8,17 +8,17 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w" -o /image/shoal .
-# /run is for the admin socket, /data for what should outlive the container.
+# /run holds the admin socket, and /data holds persistent state.
 RUN mkdir -m 0700 /image/run /image/data
 
 FROM scratch
 COPY --from=build --chown=65532:65532 /image/ /
-# A number, since Kubernetes cannot see that a name is not root.
+# The user is numeric, because Kubernetes cannot verify that a named user is not root.
 USER 65532:65532
 ENV XDG_RUNTIME_DIR=/run
 VOLUME /data
 # Clients, other servers (which also gossip over UDP), and monitoring.
 EXPOSE 4222 6222/tcp 6222/udp 8222
 ENTRYPOINT ["/shoal"]
-# The first server of a cluster makes its password; docker exec CONTAINER /shoal invite tells it to the next.
+# The first server generates the cluster password. "docker exec CONTAINER /shoal invite" passes it to the next server.
 CMD ["-m", "8222", "--cluster", "nats://0.0.0.0:6222", "--cluster_pass_file", "/data/password", "--state_dir", "/data/state"]

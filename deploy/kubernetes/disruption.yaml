@@ -1,4 +1,4 @@
-# Nodes of Kubernetes are emptied one server at a time.
+# Kubernetes evicts only one server at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -9,7 +9,7 @@ resources:
   - statefulset.yaml
   - disruption.yaml
   - network.yaml
-# Where you have put the image of deploy/docker.
+# Set this to the location of the image built from deploy/docker.
 images:
   - name: shoal
     newName: shoal

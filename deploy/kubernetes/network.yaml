@@ -1,5 +1,5 @@
-# Clients may come from anywhere in the cluster, other servers and gossip only from servers. Monitoring has no
-# password, so only namespaces with this label reach it; probes do in any case.
+# Any pod can reach the client port, and only servers can reach the cluster port. Monitoring has no password, so only
+# namespaces with the label below can reach it. Probes are always allowed.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

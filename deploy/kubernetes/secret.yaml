@@ -1,6 +1,5 @@
-# The password of the cluster, which nobody has to make: Kubernetes fills a Secret of this type with a long text that
-# is signed with a key of its own, and does so once. As a login to Kubernetes the text is worth nothing, since the
-# account has no rights.
+# The cluster password. Kubernetes fills a Secret of this type once, with a long signed token. The token is useless as a
+# Kubernetes login, because the service account has no permissions.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,4 +1,4 @@
-# For clients: nats://shoal.shoal.svc:4222. It leads to servers that are ready.
+# Clients connect to nats://shoal.shoal.svc:4222, which selects only ready servers.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,8 +13,8 @@ spec:
       port: 4222
       targetPort: nats
 ---
-# For the servers themselves: all their addresses under one name, also of those that are not ready yet, since a
-# server is ready only when it has found the others.
+# Servers find each other under this name. It includes servers that are not ready, because a server becomes ready only
+# after it has found its peers.
 apiVersion: v1
 kind: Service
 metadata:

@@ -7,7 +7,7 @@ metadata:
 spec:
   serviceName: shoal-cluster
   replicas: 3
-  # All at once: one that waited for another to be ready would wait for ever.
+  # Pods start in parallel, because a pod cannot become ready without a peer.
   podManagementPolicy: Parallel
   # Time for clients to settle before the next server is replaced.
   minReadySeconds: 10
@@ -24,7 +24,7 @@ spec:
         prometheus.io/path: /metrics
     spec:
       automountServiceAccountToken: false
-      # Longer than a lame duck, 2 minutes, which begins with preStop.
+      # Must exceed the lame duck duration (2 minutes), which begins with preStop.
       terminationGracePeriodSeconds: 150
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
@@ -57,7 +57,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            # Below the limit, so that Go collects garbage before the kernel kills.
+            # Stays below the memory limit, so that Go collects garbage before the kernel kills the process.
             - name: GOMEMLIMIT
               value: 900MiB
           ports:
@@ -70,22 +70,22 @@ spec:
               protocol: UDP
             - name: monitoring
               containerPort: 8222
-          # Until it knows what the clients of the others subscribe to.
+          # Passes once the server knows the subscriptions of its peers.
           startupProbe:
             httpGet:
               path: /healthz
               port: monitoring
             periodSeconds: 2
             failureThreshold: 60
-          # Not while it is a lame duck, drains, or has lost all others.
+          # Fails while the server is a lame duck, is draining, or has lost all peers.
           readinessProbe:
             httpGet:
               path: /healthz?min-peers=1
               port: monitoring
             periodSeconds: 5
             failureThreshold: 2
-          # Whether it answers at all: without this parameter /healthz fails while a server leaves, which must not
-          # get it killed.
+          # Checks only that the server responds. Without this parameter /healthz fails while a server leaves, and
+          # Kubernetes would kill it.
           livenessProbe:
             httpGet:
               path: /healthz?js-enabled-only=true
@@ -96,7 +96,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # Begins the lame duck and returns. The server ignores TERM, which comes next, until it is over.
+                # Starts lame duck mode and returns. In that mode the server ignores the TERM that follows.
                 command: ["/shoal", "leave"]
           resources:
             requests:
@@ -110,7 +110,7 @@ spec:
             capabilities:
               drop: ["ALL"]
           volumeMounts:
-            # For the admin socket, which preStop and kubectl exec use.
+            # Holds the admin socket, which preStop and kubectl exec use.
             - name: run
               mountPath: /run
             - name: password

@@ -1,5 +1,5 @@
-# What is worth waking somebody for, or looking at in the morning. Load it with rule_files in prometheus.yml.
-# The thresholds suit most clusters; docs/monitoring.md has what the figures mean.
+# Alert rules for shoal. Load them with rule_files in prometheus.yml. The thresholds suit most clusters, and
+# docs/monitoring.md describes the metrics.
 groups:
   - name: shoal
     rules:
@@ -19,7 +19,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses clients"
-          description: "It is starting, draining, or about to leave for five minutes. /healthz tells the reason."
+          description: "It has been starting, draining or leaving for five minutes. /healthz shows the reason."
 
       - alert: ShoalPeersMissing
         expr: |
@@ -30,7 +30,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no route to some servers of its cluster"
-          description: "It has {{ $value }} peers, fewer than there are others. Clients here do not reach those there; see /clusterz."
+          description: "It has only {{ $value }} peers. Its clients cannot reach the clients of the missing servers; see /clusterz."
 
       - alert: ShoalDegradedPairs
         expr: max without (instance) (shoal_degraded_pairs) > 0
@@ -39,7 +39,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} pairs of servers are alive but have no route"
-          description: "Their clients do not reach each other. shoal members shows which, and /clusterz since when."
+          description: "Their clients cannot reach each other. shoal members lists the pairs, and /clusterz shows when the problem began."
 
       - alert: ShoalRouteNotSynchronized
         expr: shoal_route_synchronized == 0
@@ -47,16 +47,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not know yet what {{ $labels.peer }} subscribes to"
-          description: "Messages for clients there may be lost. Telling it takes a second at most, so the route hangs."
+          summary: "{{ $labels.instance }} has not received all subscriptions of {{ $labels.peer }}"
+          description: "Messages for that peer's clients may be lost. Synchronization takes at most a second, so the route is stuck."
 
       - alert: ShoalFault
         expr: increase(shoal_connection_panics_total[1h]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has ended connections because of a fault in shoal"
-          description: "Others are not affected. Please report it with the stack that the log has."
+          summary: "{{ $labels.instance }} has closed connections because of a bug in shoal"
+          description: "Other connections are not affected. Please report the bug with the stack trace from the log."
 
       - alert: ShoalMemberFailed
         expr: max without (instance) (shoal_member_liveness{liveness="failed"}) == 1
@@ -65,7 +65,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.member }} has failed"
-          description: "It has ended without goodbye, hangs, or is cut off. One that does not come back is forgotten after six hours, with the profile wan after a day."
+          description: "It has crashed, hangs, or is unreachable. It is forgotten after six hours, or after a day with the wan profile."
 
       - alert: ShoalGossipStuck
         expr: shoal_gossip_stuck == 1
@@ -73,8 +73,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Gossip of {{ $labels.instance }} has stopped working"
-          description: "Start the server again: it does not see who comes and goes."
+          summary: "Gossip has stopped working on {{ $labels.instance }}"
+          description: "Restart the server. It no longer sees members join or leave."
 
       - alert: ShoalOverloaded
         expr: shoal_gossip_health_score > 3
@@ -83,23 +83,23 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is too slow to answer probes in time"
-          description: "Its health score is {{ $value }} of 7. It lacks processor time, or its network loses packets."
+          description: "Its health score is {{ $value }} of 7. It lacks CPU time, or its network loses packets."
 
       - alert: ShoalSlowConsumers
         expr: increase(shoal_slow_consumers_total{kind="client"}[10m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has cut clients that read too slowly"
-          description: "/connz?state=closed&sort=stop&auth=1 shows which. They have lost messages."
+          summary: "{{ $labels.instance }} has disconnected slow consumers"
+          description: "These clients have lost messages. /connz?state=closed&sort=stop&auth=1 lists them."
 
       - alert: ShoalSlowRoute
         expr: increase(shoal_slow_consumers_total{kind="route"}[10m]) > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has cut a route that was too slow"
-          description: "The server at the other end, or the network to it, cannot take the traffic."
+          summary: "{{ $labels.instance }} has closed a slow route"
+          description: "The peer, or the network to it, cannot keep up with the traffic."
 
       - alert: ShoalPublishersStalled
         expr: rate(shoal_stalls_total[5m]) > 10
@@ -107,8 +107,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} holds publishers up for consumers that are behind"
-          description: "Some consumers take less than they are sent: /connz?sort=pending shows which."
+          summary: "{{ $labels.instance }} is pausing publishers because of slow consumers"
+          description: "Some consumers cannot keep up. /connz?sort=pending lists them."
 
       - alert: ShoalPendingHigh
         expr: shoal_pending_bytes / shoal_pending_limit_bytes > 0.8
@@ -116,8 +116,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} is about to cut its slowest clients"
-          description: "What waits for clients takes {{ $value | humanizePercentage }} of --pending_budget."
+          summary: "{{ $labels.instance }} is about to disconnect its slowest clients"
+          description: "Pending data uses {{ $value | humanizePercentage }} of --pending_budget."
 
       - alert: ShoalConnectionsNearLimit
         expr: shoal_connections / (shoal_max_connections > 0) > 0.9
@@ -125,8 +125,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the clients that it may have"
-          description: "Further ones will be refused at max_connections."
+          summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its connection limit"
+          description: "New clients will be refused at max_connections."
 
       - alert: ShoalFilesNearLimit
         expr: process_open_fds{job="shoal"} / process_max_fds{job="shoal"} > 0.9
@@ -134,8 +134,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the files that it may open"
-          description: "Each client is one. Raise LimitNOFILE of the service."
+          summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its open file limit"
+          description: "Each client needs a file descriptor. Raise LimitNOFILE for the service."
 
       - alert: ShoalCertificateExpires
         expr: shoal_certificate_expires_seconds < 14 * 86400
@@ -143,7 +143,7 @@ groups:
           severity: warning
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.use }} expires in {{ $value | humanizeDuration }}"
-          description: "Others refuse it then. Renew it, and reload the server."
+          description: "Clients and peers will then reject it. Renew it and reload the server."
 
       - alert: ShoalWarning
         expr: shoal_warning{kind!~".*_certificate"} == 1
@@ -151,16 +151,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} says that something is wrong: {{ $labels.kind }}"
-          description: "/healthz, the dashboard and the log have what it is, and what to do."
+          summary: "{{ $labels.instance }} reports a warning: {{ $labels.kind }}"
+          description: "/healthz, the dashboard and the log describe the problem and the fix."
 
       - alert: ShoalRestarts
         expr: changes(shoal_start_time_seconds[15m]) > 2
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} starts again and again"
-          description: "It has started {{ $value }} times within 15 minutes; its log tells why."
+          summary: "{{ $labels.instance }} keeps restarting"
+          description: "It has started {{ $value }} times within 15 minutes. See its log for the reason."
 
       - alert: ShoalSettingsDiffer
         expr: max without (instance) (shoal_drifting_settings) > 0
@@ -169,4 +169,4 @@ groups:
           severity: info
         annotations:
           summary: "Servers of the cluster are configured differently"
-          description: "shoal members --drift shows in what."
+          description: "shoal members --drift shows the differences."
