@@ -13,7 +13,7 @@ await using var nats = new NatsClient(new NatsOpts
     MaxPingOut = 2,
     RetryOnInitialConnect = true,
     MaxReconnectRetry = -1,
-    IgnoreAuthErrorAbort = true, // the password may be right again
+    IgnoreAuthErrorAbort = true, // keeps retrying after a refused login
     ReconnectWaitMin = TimeSpan.FromSeconds(1),
     ReconnectJitter = TimeSpan.FromSeconds(1),
     RequestTimeout = TimeSpan.FromSeconds(2),
@@ -29,7 +29,7 @@ while (tax is null)
     {
         tax = (await nats.RequestAsync<string>("tax")).Data;
     }
-    catch (NatsException e) // NatsNoRespondersException comes at once, NatsNoReplyException after two seconds
+    catch (NatsException e) // NatsNoRespondersException is returned immediately, NatsNoReplyException after two seconds
     {
         Console.Error.WriteLine($"tax: {e.Message}");
         await Task.Delay(1000);
@@ -44,10 +44,10 @@ await foreach (var order in orders.Msgs.ReadAllAsync())
 {
     await nats.PublishAsync("invoices", $"{order.Data} plus {tax}");
 }
-await nats.PingAsync(); // the answer says that the server has all invoices
+await nats.PingAsync(); // the PONG confirms that the server has all invoices
 
 void Stop(PosixSignalContext context)
 {
-    context.Cancel = true; // the program ends by itself, after the last order
+    context.Cancel = true; // the program exits after the last order
     _ = orders.DrainAsync().AsTask();
 }

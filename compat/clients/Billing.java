@@ -34,7 +34,7 @@ public class Billing {
         Connection nc = Nats.connectReconnectOnConnect(options);
 
         Message reply;
-        while ((reply = nc.request("tax", null, Duration.ofSeconds(2))) == null) { // at once if nobody is there to answer
+        while ((reply = nc.request("tax", null, Duration.ofSeconds(2))) == null) { // fails fast without responders
             System.err.println("tax: no answer");
             Thread.sleep(1000);
         }
@@ -48,11 +48,11 @@ public class Billing {
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             stopping = true;
             try {
-                nc.drain(Duration.ofSeconds(10)).get(); // takes no new orders, finishes those it has, and closes
+                nc.drain(Duration.ofSeconds(10)).get(); // unsubscribes, finishes pending orders, and closes
             } catch (Exception e) {
                 System.err.println("drain: " + e);
             }
         }));
-        Thread.currentThread().join(); // until a signal ends the program
+        Thread.currentThread().join(); // waits until a signal stops the program
     }
 }

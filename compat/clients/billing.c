@@ -20,7 +20,7 @@ static volatile bool stopping;
 
 static void onClosed(natsConnection *nc, void *closure) {
     if (stopping) return;
-    fprintf(stderr, "closed, as the password was refused twice\n");
+    fprintf(stderr, "closed: the password was refused twice\n");
     _exit(1);
 }
 
@@ -69,7 +69,7 @@ int main(void) {
     natsMsg *tax;
     natsStatus s;
     while ((s = natsConnection_RequestString(&tax, nc, "tax", "", 2000)) != NATS_OK) {
-        fprintf(stderr, "tax: %s\n", natsStatus_GetText(s)); // NATS_NO_RESPONDERS comes at once, NATS_TIMEOUT after 2 s
+        fprintf(stderr, "tax: %s\n", natsStatus_GetText(s)); // NATS_NO_RESPONDERS is returned immediately, NATS_TIMEOUT after 2 s
         nats_Sleep(1000);
     }
 
@@ -79,7 +79,7 @@ int main(void) {
     int signal;
     sigwait(&stop, &signal);
     stopping = true;
-    check(natsConnection_Drain(nc), "drain"); // takes no new orders, finishes those it has, and closes
+    check(natsConnection_Drain(nc), "drain"); // unsubscribes, finishes pending orders, and closes
     while (!natsConnection_IsClosed(nc)) nats_Sleep(10);
 
     natsSubscription_Destroy(sub);

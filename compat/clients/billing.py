@@ -28,8 +28,8 @@ async def main():
         inbox_prefix="_INBOX_billing",
         ping_interval=10,
         max_outstanding_pings=2,
-        max_reconnect_attempts=-1,  # holds for the first connection as well
-        reconnect_time_wait=random.uniform(1, 2),  # in the place of jitter
+        max_reconnect_attempts=-1,  # also applies to the first connection
+        reconnect_time_wait=random.uniform(1, 2),  # adds jitter
         disconnected_cb=disconnected,
         reconnected_cb=reconnected,
     )
@@ -38,7 +38,7 @@ async def main():
     while tax is None:
         try:
             tax = await nc.request("tax", timeout=2)
-        except nats.errors.Error as err:  # NoRespondersError comes at once, TimeoutError after two seconds
+        except nats.errors.Error as err:  # NoRespondersError is returned immediately, TimeoutError after two seconds
             logging.warning("tax: %r", err)
             await asyncio.sleep(1)
 
@@ -47,7 +47,7 @@ async def main():
 
     await nc.subscribe("orders", queue="billing", cb=bill)
     await stop.wait()
-    await nc.drain()  # takes no new orders, finishes those it has, and closes
+    await nc.drain()  # unsubscribes, finishes pending orders, and closes
 
 
 asyncio.run(main())

@@ -33,7 +33,7 @@ var runbooks = map[string]struct {
 			delete(s.machines, "shoal-3")
 			s.awaitMesh()
 		}},
-	"Rotate the keys of gossip": {machines: 3, before: func(s *site) {
+	"Rotate the gossip keys": {machines: 3, before: func(s *site) {
 		for _, m := range s.machines {
 			m.configure(string(read(s.t, "systemd", "shoal.conf")), "gossip {", `gossip { key_file: "/var/lib/shoal/gossip.key",`)
 		}
@@ -47,7 +47,7 @@ var runbooks = map[string]struct {
 			})
 		}
 	}},
-	"Change the password of a user": {machines: 3, before: func(s *site) {
+	"Change a user's password": {machines: 3, before: func(s *site) {
 		s.startAll()
 		for _, m := range s.machines {
 			m.configure(string(read(s.t, "systemd", "shoal.conf")), "users: [", `users: [ { user: successor, password: "`+password+`" }`)
@@ -63,7 +63,7 @@ var runbooks = map[string]struct {
 			s.t.Errorf("a removed user: %v, %s", err, out)
 		}
 	}},
-	"Change the password of the cluster": {machines: 3, before: func(s *site) {
+	"Change the cluster password": {machines: 3, before: func(s *site) {
 		s.sharePassword()
 		s.startAll()
 	}, after: func(s *site) {

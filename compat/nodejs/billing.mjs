@@ -10,7 +10,7 @@ const nc = await connect({
   inboxPrefix: "_INBOX_billing",
   pingInterval: 10_000,
   maxPingOut: 2,
-  timeout: 2_000, // for a connection; the default is 20 s
+  timeout: 2_000, // connect timeout; the default is 20 s
   waitOnFirstConnect: true,
   maxReconnectAttempts: -1,
   reconnectTimeWait: 1_000,
@@ -19,7 +19,7 @@ const nc = await connect({
 });
 
 (async () => {
-  for await (const status of nc.status()) { // "ldm" says that the server is about to stop
+  for await (const status of nc.status()) { // "ldm" means that the server is about to stop
     if (status.type !== "ping") console.error(status.type, status.server ?? "");
   }
 })();
@@ -34,7 +34,7 @@ let tax;
 while (!tax) {
   try {
     tax = await nc.request("tax", "", { timeout: 2_000 });
-  } catch (err) { // NoRespondersError comes at once, TimeoutError after two seconds
+  } catch (err) { // NoRespondersError is returned immediately, TimeoutError after two seconds
     console.error(`tax: ${err.message}`);
     await setTimeout(1_000);
   }
@@ -48,7 +48,7 @@ nc.subscribe("orders", {
   },
 });
 
-const stop = () => nc.drain(); // takes no new orders, finishes those it has, and closes
+const stop = () => nc.drain(); // unsubscribes, finishes pending orders, and closes
 process.once("SIGTERM", stop);
 process.once("SIGINT", stop);
 await nc.closed();

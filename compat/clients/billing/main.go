@@ -34,7 +34,7 @@ func main() {
 	}
 
 	tax, err := nc.Request("tax", nil, 2*time.Second)
-	for err != nil { // nats.ErrNoResponders comes at once, nats.ErrTimeout after two seconds
+	for err != nil { // nats.ErrNoResponders is returned immediately, nats.ErrTimeout after two seconds
 		log.Printf("tax: %v", err)
 		time.Sleep(time.Second)
 		tax, err = nc.Request("tax", nil, 2*time.Second)
@@ -54,7 +54,7 @@ func main() {
 	<-stop
 	closed := make(chan struct{})
 	nc.SetClosedHandler(func(*nats.Conn) { close(closed) })
-	if err := nc.Drain(); err != nil { // takes no new orders, finishes those it has, and closes
+	if err := nc.Drain(); err != nil { // unsubscribes, finishes pending orders, and closes
 		log.Fatal(err)
 	}
 	<-closed
