@@ -148,7 +148,7 @@ func (r *report) write(out io.Writer) {
 		}
 		fmt.Fprintln(w)
 	}
-	row("", "SUBSCRIBERS", "RECEIVED", "LOST", "OF THESE MOVING", "SENT BY A MOVING ONE", "TWICE", "LONGEST GAP")
+	row("", "SUBSCRIBERS", "RECEIVED", "LOST", "WHILE SUB MOVED", "WHILE PUB MOVED", "TWICE", "LONGEST GAP")
 	for _, s := range r.steps {
 		title := s.title
 		for _, part := range []struct {
