@@ -14,76 +14,77 @@ import (
 	"shoal/node/monitor"
 )
 
-// accountEndpoints are what can be asked about an account, by the last token of the subject.
+// accountEndpoints maps the last token of an account request's subject to its endpoint.
 var accountEndpoints = map[string]endpoint{
-	"SUBSZ": about(func(s *Service, r *request, o monitor.SubszOptions) (any, error) {
+	"SUBSZ": newEndpoint(func(s *Service, r *request, o monitor.SubszOptions) (any, error) {
 		o.Account, o.Subscriptions = r.account, true
-		return s.documents.Subsz(o)
+		return s.monitor.Subsz(o)
 	}),
-	"CONNZ": about(func(s *Service, r *request, o monitor.ConnzOptions) (any, error) {
+	"CONNZ": newEndpoint(func(s *Service, r *request, o monitor.ConnzOptions) (any, error) {
 		o.Account = r.account
-		return s.documents.Connz(o)
+		return s.monitor.Connz(o)
 	}),
-	"LEAFZ": about(func(s *Service, _ *request, _ struct{}) (any, error) { return s.documents.Leafz(), nil }),
-	"JSZ": about(func(*Service, *request, struct{}) (any, error) {
+	"LEAFZ": newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Leafz(), nil }),
+	"JSZ": newEndpoint(func(*Service, *request, struct{}) (any, error) {
 		return nil, errors.New("this server has no JetStream")
 	}),
-	"INFO": about(func(s *Service, r *request, _ struct{}) (any, error) {
-		z, err := s.documents.Accountz(monitor.AccountzOptions{Account: r.account})
+	"INFO": newEndpoint(func(s *Service, r *request, _ struct{}) (any, error) {
+		z, err := s.monitor.Accountz(monitor.AccountzOptions{Account: r.account})
 		return z.Account, err
 	}),
-	"STATZ": about(func(s *Service, r *request, o monitor.AccountStatzOptions) (any, error) {
+	"STATZ": newEndpoint(func(s *Service, r *request, o monitor.AccountStatzOptions) (any, error) {
 		if r.account != "" {
 			o.Accounts = []string{r.account}
 		}
-		z := s.documents.AccountStatz(o)
+		z := s.monitor.AccountStatz(o)
 		if len(z.Accounts) == 0 && !o.IncludeUnused {
-			return nil, errSilent
+			return nil, errNoResponse
 		}
 		return z, nil
 	}),
 }
 
-// accountRequest takes a request about an account, or about all of them.
-func (s *Service) accountRequest(m *node.SystemMessage) {
-	account, what, _ := strings.Cut(strings.TrimPrefix(m.Subject, "$SYS.REQ.ACCOUNT."), ".")
+// handleAccount handles a request about one account or all accounts.
+func (s *Service) handleAccount(m *node.SystemMessage) {
+	account, name, _ := strings.Cut(strings.TrimPrefix(m.Subject, "$SYS.REQ.ACCOUNT."), ".")
 	r := &request{SystemMessage: m, account: account}
 	if account == node.EveryAccount {
 		r.account = ""
 	}
-	if what == "CONNS" {
-		s.connsRequest(r)
-	} else if e, ok := accountEndpoints[what]; ok {
-		s.answer(e, r)
+	if name == "CONNS" {
+		s.handleConns(r)
+	} else if e, ok := accountEndpoints[name]; ok {
+		s.dispatch(e, r)
 	} else {
-		s.answer(endpoint{answer: unknown}, r)
+		s.dispatch(endpoint{handle: notFound}, r)
 	}
 }
 
-// accountConns tells how many clients of an account are connected to a server.
+// accountConns reports the number of an account's clients on one server.
 type accountConns struct {
-	typed
+	eventHeader
 	Server server `json:"server"`
 	monitor.AccountStat
 }
 
-// conns returns the figures of an account, if it has clients.
+// conns returns the statistics of an account and reports whether it has clients.
 func (s *Service) conns(account string) (monitor.AccountStat, bool) {
-	z := s.documents.AccountStatz(monitor.AccountStatzOptions{Accounts: []string{account}, IncludeUnused: true})
+	z := s.monitor.AccountStatz(monitor.AccountStatzOptions{Accounts: []string{account}, IncludeUnused: true})
 	if len(z.Accounts) == 0 {
 		return monitor.AccountStat{}, false
 	}
 	return z.Accounts[0], z.Accounts[0].Connections > 0
 }
 
-func (s *Service) tellConns(to string, stat monitor.AccountStat) {
+func (s *Service) publishConns(to string, stat monitor.AccountStat) {
 	s.publish(to, func() any {
-		return accountConns{newTyped("io.nats.server.advisory.v1.account_connections"), s.self(), stat}
+		return accountConns{newEventHeader("io.nats.server.advisory.v1.account_connections"), s.self(), stat}
 	})
 }
 
-// connsRequest answers another server that wants to know about an account it has clients of.
-func (s *Service) connsRequest(r *request) {
+// handleConns handles a peer's request for the connection count of an account. It responds only if the
+// account has clients here.
+func (s *Service) handleConns(r *request) {
 	var o struct {
 		Account string `json:"acc"`
 	}
@@ -91,19 +92,19 @@ func (s *Service) connsRequest(r *request) {
 		return
 	}
 	if stat, ok := s.conns(r.account); ok {
-		s.tellConns(r.Reply, stat)
+		s.publishConns(r.Reply, stat)
 	}
 }
 
-// countOptions say which subscriptions are counted.
+// countOptions selects the subscriptions to count.
 type countOptions struct {
 	Account string `json:"acc"`
 	Subject string `json:"subject"`
 	Queue   []byte `json:"queue,omitempty"`
 }
 
-// countRequest answers another server that counts who would get a message.
-func (s *Service) countRequest(m *node.SystemMessage) {
+// handleCount handles a peer's request for the number of local subscribers of a subject.
+func (s *Service) handleCount(m *node.SystemMessage) {
 	var o countOptions
 	if m.Reply == "" || (&request{SystemMessage: m}).decode(&o) != nil || o.Subject == "" {
 		return
@@ -113,44 +114,44 @@ func (s *Service) countRequest(m *node.SystemMessage) {
 	}
 }
 
-// countTime is how long other servers may take to count.
-const countTime = 500 * time.Millisecond
+// countTimeout limits the wait for the counts of peers.
+const countTimeout = 500 * time.Millisecond
 
-// debugRequest answers how many subscriptions match a subject, on all servers: those of the account that
-// asks.
-func (s *Service) debugRequest(m *node.SystemMessage) {
+// handleSubscribers responds with the number of subscriptions that match a subject in the requester's
+// account, across all servers.
+func (s *Service) handleSubscribers(m *node.SystemMessage) {
 	subject, queue, _ := strings.Cut(strings.TrimSpace(string(m.Payload)), " ")
 	if m.Reply == "" || subject == "" {
 		return
 	}
-	account := s.asker(m)
+	account := s.requesterAccount(m)
 	n, _ := s.node.Subscribers(account, subject, queue)
-	answer := func() {
+	respond := func() {
 		s.client.Publish(m.Reply, nil, func() []byte { return strconv.AppendInt(nil, int64(n), 10) })
 	}
 	peers := s.node.Stats().Remotes
 	if peers == 0 {
-		answer()
+		respond()
 		return
 	}
-	ask := func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, countTime)
+	countPeers := func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, countTimeout)
 		defer cancel()
-		question := countOptions{Account: account, Subject: subject, Queue: []byte(queue)}
-		for _, reply := range s.ask(ctx, "$SYS.REQ.ACCOUNT.NSUBS", question, peers) {
+		options := countOptions{Account: account, Subject: subject, Queue: []byte(queue)}
+		for _, reply := range s.gather(ctx, "$SYS.REQ.ACCOUNT.NSUBS", options, peers) {
 			more, _ := strconv.Atoi(string(reply))
 			n += more
 		}
-		answer()
+		respond()
 	}
-	if !s.long.start(ask) {
-		s.respond(&request{SystemMessage: m}, nil, &failure{http.StatusServiceUnavailable, "the server is busy, ask again"})
+	if !s.slow.start(countPeers) {
+		s.respond(&request{SystemMessage: m}, nil, &apiError{http.StatusServiceUnavailable, "the server is busy, try again"})
 	}
 }
 
-// asker returns the account that a request comes from. The server that a client has sent it to has noted
-// that in a header; without one it is that of the system.
-func (s *Service) asker(m *node.SystemMessage) string {
+// requesterAccount returns the account that a request comes from. The client's server records it in a header.
+// Without that header it is the system account.
+func (s *Service) requesterAccount(m *node.SystemMessage) string {
 	var info struct {
 		Account string `json:"acc"`
 		Through string `json:"svc"`

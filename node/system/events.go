@@ -11,57 +11,59 @@ import (
 )
 
 const (
-	// mostEvents is how many events may wait to be told. When more happens than that, some is not told.
-	mostEvents = 4096
-	// The figures are told soon after the start, to be known, and then less and less often.
-	firstStatsz, everyStatsz = 250 * time.Millisecond, 10 * time.Second
-	// Changes of the number of clients are told when some more may have come together, and repeated.
-	settleTime, everyConns = 100 * time.Millisecond, 30 * time.Second
+	// maxEvents limits the event queue. Further events are dropped.
+	maxEvents = 4096
+	// The server publishes statistics soon after startup to announce itself. The interval then doubles up to
+	// the maximum.
+	minStatszInterval, maxStatszInterval = 250 * time.Millisecond, 10 * time.Second
+	// Changed connection counts are collected for connsDelay and then published. All counts are repeated
+	// every connsInterval.
+	connsDelay, connsInterval = 100 * time.Millisecond, 30 * time.Second
 )
 
-// events are what has happened and is not yet told. Whoever adds to them does not wait.
+// events queues events for publication. Adding an event never blocks.
 type events struct {
 	service *Service
-	queue   chan func()   // each tells one
-	changed chan struct{} // has a value when accounts does, or lost is not 0
+	queue   chan func()   // each function publishes one event
+	changed chan struct{} // signals a change of accounts or dropped
 
-	mu       sync.Mutex // guards the rest
+	mu       sync.Mutex // guards the fields below
 	accounts map[string]bool
-	lost     int // events that found the queue full
+	dropped  int // events dropped because the queue was full
 }
 
 func (e *events) init(s *Service) {
 	e.service = s
-	e.queue = make(chan func(), mostEvents)
+	e.queue = make(chan func(), maxEvents)
 	e.changed = make(chan struct{}, 1)
 	e.accounts = make(map[string]bool)
 }
 
-// add has an event told if anybody listens.
-func (e *events) add(subject string, make func() any) {
-	e.push(func() { e.service.publish(subject, make) })
+// add queues an event. It is built and published only if subject has subscribers.
+func (e *events) add(subject string, build func() any) {
+	e.push(func() { e.service.publish(subject, build) })
 }
 
-// push has an event told, and reports whether there was room for it.
-func (e *events) push(tell func()) bool {
+// push queues publish. It reports false if the queue is full.
+func (e *events) push(publish func()) bool {
 	select {
-	case e.queue <- tell:
+	case e.queue <- publish:
 		return true
 	default:
-		e.lose()
+		e.drop()
 		return false
 	}
 }
 
-// lose notes that an event is not told.
-func (e *events) lose() {
+// drop counts a dropped event.
+func (e *events) drop() {
 	e.mu.Lock()
-	e.lost++
+	e.dropped++
 	e.mu.Unlock()
 	e.wake()
 }
 
-// wake has what has changed told soon.
+// wake signals run to publish the changes soon.
 func (e *events) wake() {
 	select {
 	case e.changed <- struct{}{}:
@@ -69,108 +71,108 @@ func (e *events) wake() {
 	}
 }
 
-// change notes that the number of clients of an account has changed.
-func (e *events) change(account string) {
+// markChanged records that the connection count of an account has changed.
+func (e *events) markChanged(account string) {
 	e.mu.Lock()
 	e.accounts[account] = true
 	e.mu.Unlock()
 	e.wake()
 }
 
-// run tells events until ctx ends.
+// run publishes events until ctx ends.
 func (e *events) run(ctx context.Context) {
 	s := e.service
-	interval := firstStatsz
+	interval := minStatszInterval
 	statsz := time.NewTimer(interval)
 	defer statsz.Stop()
-	settled := time.NewTimer(0) // finds nothing
+	settled := time.NewTimer(0) // the first expiry is harmless
 	defer settled.Stop()
 	settling := true
-	again := time.NewTicker(everyConns)
-	defer again.Stop()
+	repeat := time.NewTicker(connsInterval)
+	defer repeat.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			e.finish()
+			e.drain()
 			return
-		case tell := <-e.queue:
-			tell()
+		case publish := <-e.queue:
+			publish()
 		case <-statsz.C:
-			s.tellStatsz(s.statszSubject())
-			interval = min(2*interval, everyStatsz)
+			s.publishStatsz(s.statszSubject())
+			interval = min(2*interval, maxStatszInterval)
 			statsz.Reset(interval)
 		case <-e.changed:
 			if !settling {
 				settling = true
-				settled.Reset(settleTime)
+				settled.Reset(connsDelay)
 			}
 		case <-settled.C:
 			settling = false
-			e.tellChanges()
-		case <-again.C:
-			e.tellAccounts()
+			e.publishChanges()
+		case <-repeat.C:
+			e.publishAccounts()
 		}
 	}
 }
 
-// finish tells what is left.
-func (e *events) finish() {
+// drain publishes the remaining events.
+func (e *events) drain() {
 	for {
 		select {
-		case tell := <-e.queue:
-			tell()
+		case publish := <-e.queue:
+			publish()
 		default:
 			return
 		}
 	}
 }
 
-// tellChanges tells of the accounts whose clients have come or gone, and logs if events were lost.
-func (e *events) tellChanges() {
+// publishChanges publishes the changed connection counts and logs the number of dropped events.
+func (e *events) publishChanges() {
 	e.mu.Lock()
-	accounts, lost := e.accounts, e.lost
-	e.accounts, e.lost = make(map[string]bool), 0
+	accounts, dropped := e.accounts, e.dropped
+	e.accounts, e.dropped = make(map[string]bool), 0
 	e.mu.Unlock()
-	if lost > 0 {
-		e.service.log.Warn("Clients came and went, or messages were traced, too fast for all of that to be told", "untold", lost)
+	if dropped > 0 {
+		e.service.log.Warn("Dropped connection events or message traces because the queue was full", "dropped", dropped)
 	}
 	for account := range accounts {
-		e.tellConns(account)
+		e.publishConns(account)
 	}
 }
 
-// tellAccounts tells of all accounts with clients, for who has missed it.
-func (e *events) tellAccounts() {
+// publishAccounts publishes the counts of all accounts with clients, for subscribers that missed an update.
+func (e *events) publishAccounts() {
 	for _, a := range e.service.node.Accounts() {
 		if a.Connections > 0 {
-			e.tellConns(a.Name)
+			e.publishConns(a.Name)
 		}
 	}
 }
 
-// tellConns tells how many clients an account has here, under the subject for tools and that by which
-// nats-servers tell each other.
-func (e *events) tellConns(account string) {
+// publishConns publishes the local connection count of an account on two subjects: one for tools and one that
+// nats-server peers use.
+func (e *events) publishConns(account string) {
 	s := e.service
 	if account == node.GlobalAccount {
-		return // nobody has asked for it to be told, and it has no limits
+		return // the global account is implicit and has no limits
 	}
 	for _, subject := range []string{"$SYS.ACCOUNT." + account + ".SERVER.CONNS", "$SYS.SERVER.ACCOUNT." + account + ".CONNS"} {
 		if s.client.Wanted(subject) {
 			stat, _ := s.conns(account)
-			s.tellConns(subject, stat)
+			s.publishConns(subject, stat)
 		}
 	}
 }
 
-// typed is how events begin.
-type typed struct {
+// eventHeader holds the fields that events begin with.
+type eventHeader struct {
 	Type string    `json:"type"`
 	ID   string    `json:"id"`
 	Time time.Time `json:"timestamp"`
 }
 
-func newTyped(kind string) typed { return typed{kind, rand.Text(), time.Now().UTC()} }
+func newEventHeader(kind string) eventHeader { return eventHeader{kind, rand.Text(), time.Now().UTC()} }
 
 const (
 	typeConnect    = "io.nats.server.advisory.v1.client_connect"
@@ -189,7 +191,7 @@ type client struct {
 	Version string        `json:"ver,omitempty"`
 	RTT     time.Duration `json:"rtt,omitempty"`
 	Stop    *time.Time    `json:"stop,omitempty"`
-	NameTag string        `json:"name_tag,omitempty"` // the account again, as tools expect it
+	NameTag string        `json:"name_tag,omitempty"` // same as Account; tools expect both
 	Kind    string        `json:"kind"`
 	Type    string        `json:"client_type"`
 }
@@ -218,54 +220,54 @@ func describe(c *node.Connection) client {
 	return v
 }
 
-// connected tells of a client that has come.
-type connected struct {
-	typed
+// connectEvent reports that a client connected.
+type connectEvent struct {
+	eventHeader
 	Server server `json:"server"`
 	Client client `json:"client"`
 }
 
-// disconnected tells of a client that has gone.
-type disconnected struct {
-	connected
-	Sent     monitor.Volume `json:"sent"`     // by the client
-	Received monitor.Volume `json:"received"` // by the client
+// disconnectEvent reports that a client disconnected.
+type disconnectEvent struct {
+	connectEvent
+	Sent     monitor.Volume `json:"sent"`     // from client to server
+	Received monitor.Volume `json:"received"` // from server to client
 	Reason   string         `json:"reason"`
 }
 
 // Connected implements [node.SystemService].
-func (s *Service) Connected(account string, about func() node.Connection) {
-	s.events.change(account)
+func (s *Service) Connected(account string, info func() node.Connection) {
+	s.events.markChanged(account)
 	subject := "$SYS.ACCOUNT." + account + ".CONNECT"
 	if !s.client.Wanted(subject) {
 		return
 	}
-	c, begin := about(), newTyped(typeConnect)
-	s.events.add(subject, func() any { return connected{begin, s.self(), describe(&c)} })
+	c, header := info(), newEventHeader(typeConnect)
+	s.events.add(subject, func() any { return connectEvent{header, s.self(), describe(&c)} })
 }
 
 // Disconnected implements [node.SystemService].
-func (s *Service) Disconnected(account string, about func() node.Connection) {
-	s.events.change(account)
-	s.tellEnd("$SYS.ACCOUNT."+account+".DISCONNECT", about)
+func (s *Service) Disconnected(account string, info func() node.Connection) {
+	s.events.markChanged(account)
+	s.queueDisconnect("$SYS.ACCOUNT."+account+".DISCONNECT", info)
 }
 
 // Refused implements [node.SystemService].
-func (s *Service) Refused(about func() node.Connection) {
-	s.tellEnd("$SYS.SERVER."+s.node.ID()+".CLIENT.AUTH.ERR", about)
+func (s *Service) Refused(info func() node.Connection) {
+	s.queueDisconnect("$SYS.SERVER."+s.node.ID()+".CLIENT.AUTH.ERR", info)
 }
 
-func (s *Service) tellEnd(subject string, about func() node.Connection) {
+func (s *Service) queueDisconnect(subject string, info func() node.Connection) {
 	if !s.client.Wanted(subject) {
 		return
 	}
-	c, begin := about(), newTyped(typeDisconnect)
+	c, header := info(), newEventHeader(typeDisconnect)
 	s.events.add(subject, func() any {
-		return disconnected{
-			connected: connected{begin, s.self(), describe(&c)},
-			Sent:      monitor.Volume{Msgs: c.InMsgs, Bytes: c.InBytes},
-			Received:  monitor.Volume{Msgs: c.OutMsgs, Bytes: c.OutBytes},
-			Reason:    c.Reason,
+		return disconnectEvent{
+			connectEvent: connectEvent{header, s.self(), describe(&c)},
+			Sent:         monitor.Volume{Msgs: c.InMsgs, Bytes: c.InBytes},
+			Received:     monitor.Volume{Msgs: c.OutMsgs, Bytes: c.OutBytes},
+			Reason:       c.Reason,
 		}
 	})
 }

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// longestProfile is how long the processor may be watched.
-const longestProfile = 15 * time.Second
+// maxProfileDuration limits the duration of a CPU profile.
+const maxProfileDuration = 15 * time.Second
 
-// profile is the answer of PROFILEZ: a profile as go tool pprof reads it, or why there is none.
+// profile is the response to PROFILEZ: a profile for go tool pprof, or an error.
 type profile struct {
 	Profile []byte `json:"profile"`
 	Error   string `json:"error"`
@@ -26,7 +26,7 @@ func profilez(ctx context.Context, _ *Service, r *request) (any, error) {
 		Duration time.Duration `json:"duration,omitempty"`
 	}
 	if err := r.decode(&o); err != nil {
-		return nil, &failure{http.StatusBadRequest, err.Error()}
+		return nil, &apiError{http.StatusBadRequest, err.Error()}
 	}
 	fail := func(format string, args ...any) (any, error) {
 		return profile{Error: fmt.Sprintf(format, args...)}, nil
@@ -34,9 +34,9 @@ func profilez(ctx context.Context, _ *Service, r *request) (any, error) {
 	var b bytes.Buffer
 	switch p := pprof.Lookup(o.Name); {
 	case o.Name == "":
-		return fail("name: a profile has to be named, such as cpu or heap")
-	case o.Name == "cpu" && (o.Duration <= 0 || o.Duration > longestProfile):
-		return fail("duration: %v is not more than 0s and up to %v", o.Duration, longestProfile)
+		return fail("name: a profile name is required, such as cpu or heap")
+	case o.Name == "cpu" && (o.Duration <= 0 || o.Duration > maxProfileDuration):
+		return fail("duration: %v must be greater than 0s and at most %v", o.Duration, maxProfileDuration)
 	case o.Name == "cpu":
 		if err := pprof.StartCPUProfile(&b); err != nil {
 			return fail("cpu: %v", err)

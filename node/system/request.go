@@ -16,13 +16,13 @@ import (
 	"shoal/node"
 )
 
-// request is a request with what is about to be asked.
+// request is an incoming system request.
 type request struct {
 	*node.SystemMessage
-	account string // that the subject names, if it does
+	account string // the account named in the subject, if any
 }
 
-// decode reads the options of a request into v; without any it stays as it is.
+// decode parses the request's options into v. An empty payload leaves v unchanged.
 func (r *request) decode(v any) error {
 	if len(r.Payload) == 0 {
 		return nil
@@ -30,42 +30,42 @@ func (r *request) decode(v any) error {
 	return json.Unmarshal(r.Payload, v)
 }
 
-// endpoint is what can be asked.
+// endpoint handles one kind of request.
 type endpoint struct {
-	// answer finds the answer, and errSilent if this server has nothing to say.
-	answer func(context.Context, *Service, *request) (any, error)
-	// long says that it may take seconds.
-	long bool
-	// direct says that only one server can be asked, rather than all of them.
+	// handle returns the response data, or errNoResponse.
+	handle func(context.Context, *Service, *request) (any, error)
+	// slow is set if handle may take seconds.
+	slow bool
+	// direct is set if the request must address a single server by ID.
 	direct bool
 }
 
-// about makes an endpoint whose answer depends on options.
-func about[O any](answer func(*Service, *request, O) (any, error)) endpoint {
-	return endpoint{answer: func(_ context.Context, s *Service, r *request) (any, error) {
+// newEndpoint returns an endpoint that decodes the options of a request and calls handle.
+func newEndpoint[O any](handle func(*Service, *request, O) (any, error)) endpoint {
+	return endpoint{handle: func(_ context.Context, s *Service, r *request) (any, error) {
 		var options O
 		if err := r.decode(&options); err != nil {
-			return nil, &failure{http.StatusBadRequest, err.Error()}
+			return nil, &apiError{http.StatusBadRequest, err.Error()}
 		}
-		return answer(s, r, options)
+		return handle(s, r, options)
 	}}
 }
 
-// errSilent is for a request that others answer.
-var errSilent = errors.New("others answer")
+// errNoResponse means that this server leaves the response to other servers.
+var errNoResponse = errors.New("no response from this server")
 
-// filter says which servers are asked. What is empty makes no difference.
+// filter selects the servers that respond. An empty field matches all servers.
 type filter struct {
 	Name    string   `json:"server_name,omitempty"`
 	Cluster string   `json:"cluster,omitempty"`
 	Host    string   `json:"host,omitempty"`
 	Tags    []string `json:"tags,omitempty"`
-	Domain  string   `json:"domain,omitempty"` // of JetStream
-	// Exact compares names as a whole rather than a part of them.
+	Domain  string   `json:"domain,omitempty"` // JetStream domain
+	// Exact matches whole names instead of substrings.
 	Exact bool `json:"exact_match,omitempty"`
 }
 
-// matches reports whether this server is asked.
+// matches reports whether f selects this server.
 func (f *filter) matches(s *Service) bool {
 	compare := strings.Contains
 	if f.Exact {
@@ -80,51 +80,51 @@ func (f *filter) matches(s *Service) bool {
 	return f.Domain == "" && compare(s.node.Name(), f.Name) && compare(opts.Host, f.Host) && compare(s.cluster(), f.Cluster)
 }
 
-// response is the answer to most requests.
+// response is the envelope of most responses.
 type response struct {
-	Server server   `json:"server"`
-	Data   any      `json:"data,omitempty"`
-	Error  *failure `json:"error,omitempty"`
+	Server server    `json:"server"`
+	Data   any       `json:"data,omitempty"`
+	Error  *apiError `json:"error,omitempty"`
 }
 
-// failure is why there is no answer. The codes are those of HTTP.
-type failure struct {
+// apiError is the error in a response. Code is an HTTP status code.
+type apiError struct {
 	Code        int    `json:"code"`
 	Description string `json:"description,omitempty"`
 }
 
-func (f *failure) Error() string { return f.Description }
+func (e *apiError) Error() string { return e.Description }
 
-// answer answers a request by what the endpoint finds.
-func (s *Service) answer(e endpoint, r *request) {
+// dispatch runs the endpoint and sends its response, if the request's filter selects this server.
+func (s *Service) dispatch(e endpoint, r *request) {
 	if r.Reply == "" {
 		return
 	}
 	var f filter
 	if err := r.decode(&f); err != nil {
-		s.respond(r, nil, &failure{http.StatusBadRequest, err.Error()})
+		s.respond(r, nil, &apiError{http.StatusBadRequest, err.Error()})
 		return
 	}
 	if !f.matches(s) {
 		return
 	}
-	find := func(ctx context.Context) {
-		if data, err := e.answer(ctx, s, r); !errors.Is(err, errSilent) {
+	run := func(ctx context.Context) {
+		if data, err := e.handle(ctx, s, r); !errors.Is(err, errNoResponse) {
 			s.respond(r, data, err)
 		}
 	}
-	if !e.long {
-		find(context.Background())
-	} else if !s.long.start(find) {
-		s.respond(r, nil, &failure{http.StatusServiceUnavailable, "the server is busy with requests that take long, ask again"})
+	if !e.slow {
+		run(context.Background())
+	} else if !s.slow.start(run) {
+		s.respond(r, nil, &apiError{http.StatusServiceUnavailable, "the server is busy with slow requests, try again"})
 	}
 }
 
-// respond sends the answer to a request, or why there is none.
+// respond sends data, or err if it is not nil.
 func (s *Service) respond(r *request, data any, err error) {
-	var failed *failure
+	var failed *apiError
 	if err != nil && !errors.As(err, &failed) {
-		failed = &failure{http.StatusInternalServerError, err.Error()}
+		failed = &apiError{http.StatusInternalServerError, err.Error()}
 	}
 	encoding := ""
 	if failed == nil {
@@ -137,15 +137,15 @@ func (s *Service) respond(r *request, data any, err error) {
 	})
 }
 
-// The encodings of answers.
+// Response encodings.
 const (
 	encodingSnappy = "snappy"
 	encodingGzip   = "gzip"
 	encodingNone   = "identity"
 )
 
-// encodingOf returns how an answer is to be encoded, by the header Accept-Encoding of the request; empty if
-// that does not ask.
+// encodingOf selects the response encoding for an Accept-Encoding header. It returns "" if the header is
+// empty.
 func encodingOf(accepted string) string {
 	switch value := strings.ToLower(accepted); {
 	case value == "":
@@ -158,7 +158,7 @@ func encodingOf(accepted string) string {
 	return encodingNone
 }
 
-// encodingHeader returns the header block of an answer, nil if there is no need for one.
+// encodingHeader returns the header block of a response, or nil if it needs none.
 func encodingHeader(encoding string) []byte {
 	if encoding == "" {
 		return nil
@@ -187,7 +187,7 @@ func compress(text []byte, encoding string) []byte {
 	default:
 		return text
 	}
-	w.Write(text) // into memory, where nothing fails
+	w.Write(text) // writing to memory cannot fail
 	w.Close()
 	return b.Bytes()
 }

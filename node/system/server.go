@@ -11,36 +11,36 @@ import (
 	"shoal/node/monitor"
 )
 
-// serverEndpoints are what a server can be asked about itself, by the last token of the subject.
+// serverEndpoints maps the last token of a server request's subject to its endpoint.
 var serverEndpoints = map[string]endpoint{
-	"VARZ":     about(func(s *Service, _ *request, _ struct{}) (any, error) { return s.documents.Varz(), nil }),
-	"SUBSZ":    about(func(s *Service, _ *request, o monitor.SubszOptions) (any, error) { return s.documents.Subsz(o) }),
-	"CONNZ":    about(func(s *Service, _ *request, o monitor.ConnzOptions) (any, error) { return s.documents.Connz(o) }),
-	"ROUTEZ":   about(func(s *Service, _ *request, o monitor.RoutezOptions) (any, error) { return s.documents.Routez(o), nil }),
-	"GATEWAYZ": about(func(s *Service, _ *request, _ struct{}) (any, error) { return s.documents.Gatewayz(), nil }),
-	"LEAFZ":    about(func(s *Service, _ *request, _ struct{}) (any, error) { return s.documents.Leafz(), nil }),
-	"ACCOUNTZ": about(func(s *Service, _ *request, o monitor.AccountzOptions) (any, error) { return s.documents.Accountz(o) }),
-	"JSZ":      about(func(s *Service, _ *request, _ struct{}) (any, error) { return s.documents.Jsz(), nil }),
-	"HEALTHZ": about(func(s *Service, _ *request, o monitor.HealthzOptions) (any, error) {
-		return s.documents.Healthz(o), nil
+	"VARZ":     newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Varz(), nil }),
+	"SUBSZ":    newEndpoint(func(s *Service, _ *request, o monitor.SubszOptions) (any, error) { return s.monitor.Subsz(o) }),
+	"CONNZ":    newEndpoint(func(s *Service, _ *request, o monitor.ConnzOptions) (any, error) { return s.monitor.Connz(o) }),
+	"ROUTEZ":   newEndpoint(func(s *Service, _ *request, o monitor.RoutezOptions) (any, error) { return s.monitor.Routez(o), nil }),
+	"GATEWAYZ": newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Gatewayz(), nil }),
+	"LEAFZ":    newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Leafz(), nil }),
+	"ACCOUNTZ": newEndpoint(func(s *Service, _ *request, o monitor.AccountzOptions) (any, error) { return s.monitor.Accountz(o) }),
+	"JSZ":      newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Jsz(), nil }),
+	"HEALTHZ": newEndpoint(func(s *Service, _ *request, o monitor.HealthzOptions) (any, error) {
+		return s.monitor.Healthz(o), nil
 	}),
-	"EXPVARZ": about(func(s *Service, _ *request, _ struct{}) (any, error) { return s.documents.Expvarz(), nil }),
-	// There are no queues to look at, and no Raft groups.
-	"IPQUEUESZ": about(func(*Service, *request, struct{}) (any, error) { return struct{}{}, nil }),
-	"RAFTZ":     about(func(*Service, *request, struct{}) (any, error) { return struct{}{}, nil }),
+	"EXPVARZ": newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Expvarz(), nil }),
+	// shoal has neither these internal queues nor Raft groups.
+	"IPQUEUESZ": newEndpoint(func(*Service, *request, struct{}) (any, error) { return struct{}{}, nil }),
+	"RAFTZ":     newEndpoint(func(*Service, *request, struct{}) (any, error) { return struct{}{}, nil }),
 
-	"PROFILEZ": {answer: profilez, long: true},
-	"RELOAD": {direct: true, long: true, answer: func(ctx context.Context, s *Service, _ *request) (any, error) {
+	"PROFILEZ": {handle: profilez, slow: true},
+	"RELOAD": {direct: true, slow: true, handle: func(ctx context.Context, s *Service, _ *request) (any, error) {
 		if s.reload == nil {
-			return nil, &failure{http.StatusNotImplemented, "this server has no configuration file to read again"}
+			return nil, &apiError{http.StatusNotImplemented, "this server has no configuration file to reload"}
 		}
 		return nil, s.reload(ctx)
 	}},
-	"KICK": direct(about(func(s *Service, _ *request, o clientOptions) (any, error) { return nil, s.node.Disconnect(o.CID) })),
-	"LDM":  direct(about(func(s *Service, _ *request, o clientOptions) (any, error) { return nil, s.node.SendAway(o.CID) })),
+	"KICK": direct(newEndpoint(func(s *Service, _ *request, o clientOptions) (any, error) { return nil, s.node.Disconnect(o.CID) })),
+	"LDM":  direct(newEndpoint(func(s *Service, _ *request, o clientOptions) (any, error) { return nil, s.node.SendAway(o.CID) })),
 }
 
-// clientOptions say which client is meant.
+// clientOptions selects a client.
 type clientOptions struct {
 	CID uint64 `json:"cid"`
 }
@@ -50,31 +50,31 @@ func direct(e endpoint) endpoint {
 	return e
 }
 
-// serverRequest takes a request to all servers, or to this one.
-func (s *Service) serverRequest(m *node.SystemMessage) {
+// handleServer handles a request addressed to this server or to all servers.
+func (s *Service) handleServer(m *node.SystemMessage) {
 	rest := strings.TrimPrefix(m.Subject, "$SYS.REQ.SERVER.")
-	to, what, _ := strings.Cut(rest, ".")
+	to, name, _ := strings.Cut(rest, ".")
 	r := &request{SystemMessage: m}
-	switch what {
+	switch name {
 	case "", "STATSZ":
-		s.statszRequest(r)
+		s.handleStatsz(r)
 		return
 	case "IDZ":
 		s.publish(m.Reply, func() any { return s.identity() })
 		return
 	}
-	e, ok := serverEndpoints[what]
+	e, ok := serverEndpoints[name]
 	if !ok || e.direct && to != s.node.ID() {
-		e = endpoint{answer: unknown}
+		e = endpoint{handle: notFound}
 	}
-	s.answer(e, r)
+	s.dispatch(e, r)
 }
 
-func unknown(_ context.Context, _ *Service, r *request) (any, error) {
-	return nil, &failure{http.StatusNotFound, fmt.Sprintf("this server does not answer %.100q", r.Subject)}
+func notFound(_ context.Context, _ *Service, r *request) (any, error) {
+	return nil, &apiError{http.StatusNotFound, fmt.Sprintf("this server does not answer %.100q", r.Subject)}
 }
 
-// identity is the answer of IDZ.
+// identity is the response to IDZ.
 type identity struct {
 	Name string `json:"name"`
 	Host string `json:"host"`
@@ -85,13 +85,14 @@ func (s *Service) identity() identity {
 	return identity{s.node.Name(), s.node.Options().Host, s.node.ID()}
 }
 
-// statszMessage has the figures of a server. Unlike other answers, it has a key of its own for them.
+// statszMessage carries the statistics of a server. Unlike other responses, it uses the key "statsz" instead
+// of "data".
 type statszMessage struct {
 	Server server  `json:"server"`
 	Statsz *statsz `json:"statsz"`
 }
 
-// statsz are the figures of a server.
+// statsz holds the statistics of a server.
 type statsz struct {
 	Start               time.Time       `json:"start"`
 	Mem                 int64           `json:"mem"`
@@ -99,7 +100,7 @@ type statsz struct {
 	CPU                 float64         `json:"cpu"`
 	Connections         uint64          `json:"connections"`
 	TotalConnections    uint64          `json:"total_connections"`
-	ActiveAccounts      int             `json:"active_accounts"` // with clients
+	ActiveAccounts      int             `json:"active_accounts"` // accounts with clients
 	Subscriptions       int             `json:"subscriptions"`
 	Sent                monitor.Volume  `json:"sent"`
 	SentToClients       monitor.Volume  `json:"sent_to_clients"`
@@ -111,7 +112,7 @@ type statsz struct {
 	StaleByKind         *monitor.ByKind `json:"stale_connection_stats,omitempty"`
 	StalledClients      uint64          `json:"stalled_clients,omitempty"`
 	Routes              []routeStat     `json:"routes,omitempty"`
-	ActiveServers       int             `json:"active_servers,omitempty"` // of the cluster, as this one sees it
+	ActiveServers       int             `json:"active_servers,omitempty"` // this server and its connected peers
 	MemLimit            int64           `json:"gomemlimit,omitempty"`
 	MaxProcs            int             `json:"gomaxprocs,omitempty"`
 }
@@ -126,7 +127,7 @@ type routeStat struct {
 }
 
 func (s *Service) statsz() *statsz {
-	v := s.documents.Varz()
+	v := s.monitor.Varz()
 	z := &statsz{
 		Start:               v.Start,
 		Mem:                 v.Mem,
@@ -169,24 +170,25 @@ func (s *Service) statsz() *statsz {
 	return z
 }
 
-// statszRequest answers with the figures, or tells them everybody if there is nobody to reply to.
-func (s *Service) statszRequest(r *request) {
+// handleStatsz responds with the statistics. Without a reply subject, it publishes them on the server's
+// STATSZ subject.
+func (s *Service) handleStatsz(r *request) {
 	var f filter
 	to := r.Reply
 	if to == "" {
 		to = s.statszSubject()
 	}
 	if err := r.decode(&f); err != nil {
-		s.respond(&request{SystemMessage: &node.SystemMessage{Reply: to}}, nil, &failure{http.StatusBadRequest, err.Error()})
+		s.respond(&request{SystemMessage: &node.SystemMessage{Reply: to}}, nil, &apiError{http.StatusBadRequest, err.Error()})
 		return
 	}
 	if f.matches(s) {
-		s.tellStatsz(to)
+		s.publishStatsz(to)
 	}
 }
 
 func (s *Service) statszSubject() string { return "$SYS.SERVER." + s.node.ID() + ".STATSZ" }
 
-func (s *Service) tellStatsz(to string) {
+func (s *Service) publishStatsz(to string) {
 	s.publish(to, func() any { return statszMessage{s.self(), s.statsz()} })
 }

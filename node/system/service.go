@@ -1,6 +1,3 @@
-// Package system serves the account of the system: it answers the requests by which tools of NATS look at
-// servers and change them, and tells there what happens on a node. The documents are those of package
-// monitor.
 package system
 
 import (
@@ -15,63 +12,63 @@ import (
 	"shoal/node/monitor"
 )
 
-// Service is what works in the account of the system. Make it with [New].
+// Service handles requests and publishes events in the system account. Create it with [New].
 type Service struct {
-	node      *node.Node
-	client    *node.SystemClient
-	documents *monitor.Monitor
-	reload    func(context.Context) error
-	log       *slog.Logger
+	node    *node.Node
+	client  *node.SystemClient
+	monitor *monitor.Monitor
+	reload  func(context.Context) error
+	log     *slog.Logger
 
-	numbered atomic.Uint64 // messages so far
-	traced   atomic.Int64  // size of the traces that wait
-	events   events
-	long     longWork
-	asking   asking
+	seq        atomic.Uint64 // sequence number of the last message
+	traceBytes atomic.Int64  // size of the queued traces
+	events     events
+	slow       slowRequests
+	pending    pendingRequests
 }
 
-// New attaches a service to a node that has not been started. reload has the server read its configuration
-// again; nil refuses.
-func New(n *node.Node, documents *monitor.Monitor, reload func(context.Context) error, log *slog.Logger) *Service {
-	s := &Service{node: n, documents: documents, reload: reload, log: log}
+// New attaches a service to a node that has not started yet. The service calls reload to reload the
+// configuration. If reload is nil, it refuses RELOAD requests.
+func New(n *node.Node, m *monitor.Monitor, reload func(context.Context) error, log *slog.Logger) *Service {
+	s := &Service{node: n, monitor: m, reload: reload, log: log}
 	s.events.init(s)
-	s.asking.waiting = make(map[string]chan []byte)
+	s.pending.waiting = make(map[string]chan []byte)
 	s.client = n.Attach(s)
 	return s
 }
 
 // Serve implements [node.SystemService].
 func (s *Service) Serve(ctx context.Context) {
-	s.long.begin(ctx)
+	s.slow.init(ctx)
 	id := s.node.ID()
-	s.client.Subscribe("$SYS.REQ.SERVER.PING", false, s.serverRequest)
-	s.client.Subscribe("$SYS.REQ.SERVER.PING.*", false, s.serverRequest)
-	s.client.Subscribe("$SYS.REQ.SERVER."+id+".*", false, s.serverRequest)
-	s.client.Subscribe("$SYS.REQ.ACCOUNT.*.*", false, s.accountRequest)
-	s.client.Subscribe("$SYS.REQ.ACCOUNT.NSUBS", false, s.countRequest)
-	s.client.Subscribe("$SYS.DEBUG.SUBSCRIBERS", true, s.debugRequest)
-	s.client.Subscribe(s.inbox()+"*", false, s.answered)
+	s.client.Subscribe("$SYS.REQ.SERVER.PING", false, s.handleServer)
+	s.client.Subscribe("$SYS.REQ.SERVER.PING.*", false, s.handleServer)
+	s.client.Subscribe("$SYS.REQ.SERVER."+id+".*", false, s.handleServer)
+	s.client.Subscribe("$SYS.REQ.ACCOUNT.*.*", false, s.handleAccount)
+	s.client.Subscribe("$SYS.REQ.ACCOUNT.NSUBS", false, s.handleCount)
+	s.client.Subscribe("$SYS.DEBUG.SUBSCRIBERS", true, s.handleSubscribers)
+	s.client.Subscribe(s.inbox()+"*", false, s.handleResponse)
 	s.events.run(ctx)
-	s.long.end()
+	s.slow.wait()
 }
 
-// server says in a message which server it comes from.
+// server identifies the sender of a message.
 type server struct {
 	Name      string            `json:"name"`
 	Host      string            `json:"host"`
 	ID        string            `json:"id"`
 	Cluster   string            `json:"cluster,omitempty"`
-	Version   string            `json:"ver"` // whose protocol it speaks, as tools compare it
+	Version   string            `json:"ver"` // the compatible nats-server version, which tools compare
 	Tags      []string          `json:"tags,omitempty"`
 	Metadata  map[string]string `json:"metadata,omitempty"`
 	JetStream bool              `json:"jetstream"`
-	Flags     uint64            `json:"flags"` // of what shoal does not do
-	Number    uint64            `json:"seq"`   // ascending
+	Flags     uint64            `json:"flags"` // always 0: shoal has none of these features
+	Seq       uint64            `json:"seq"`   // increases with each message
 	Time      time.Time         `json:"time"`
 }
 
 // self describes this server for the next message. It must be called within [node.SystemClient.Publish], so
-// that messages leave in the order of their numbers.
+// that messages are sent in sequence order.
 func (s *Service) self() server {
 	opts := s.node.Options()
 	return server{
@@ -82,12 +79,12 @@ func (s *Service) self() server {
 		Version:  node.ProtocolVersion,
 		Tags:     opts.Tags,
 		Metadata: opts.Metadata,
-		Number:   s.numbered.Add(1),
+		Seq:      s.seq.Add(1),
 		Time:     time.Now().UTC(),
 	}
 }
 
-// cluster returns the name of the cluster, empty if the node is to stay alone.
+// cluster returns the cluster name, or "" for a standalone node.
 func (s *Service) cluster() string {
 	if s.node.Options().Cluster.Port == 0 {
 		return ""
@@ -95,20 +92,20 @@ func (s *Service) cluster() string {
 	return s.node.ClusterName()
 }
 
-// publish sends what make returns as JSON.
-func (s *Service) publish(subject string, make func() any) bool {
-	return s.client.Publish(subject, nil, func() []byte { return s.encode(make()) })
+// publish sends the result of build as JSON.
+func (s *Service) publish(subject string, build func() any) bool {
+	return s.client.Publish(subject, nil, func() []byte { return s.encode(build()) })
 }
 
 func (s *Service) encode(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
-		s.log.Error("A message about the server could not be made", "error", err)
+		s.log.Error("Cannot encode a system message", "error", err)
 	}
 	return text
 }
 
-// userInfo is what a client learns that asks who it is.
+// userInfo is the response to $SYS.REQ.USER.INFO.
 type userInfo struct {
 	User        string       `json:"user"`
 	Account     string       `json:"account"`
@@ -116,7 +113,7 @@ type userInfo struct {
 	Permissions *permissions `json:"permissions,omitempty"`
 }
 
-// permissions are what a user may do.
+// permissions is the JSON form of a user's permissions.
 type permissions struct {
 	Publish   subjectRules  `json:"publish"`
 	Subscribe subjectRules  `json:"subscribe"`
@@ -146,39 +143,39 @@ func (s *Service) UserInfo(a node.Asker) []byte {
 	return s.encode(response{Server: s.self(), Data: info})
 }
 
-// longWork is requests that take long, each in a goroutine of its own.
-type longWork struct {
-	mu    sync.Mutex // guards the rest
+// slowRequests runs each slow request in a separate goroutine.
+type slowRequests struct {
+	mu    sync.Mutex // guards the fields below
 	ctx   context.Context
 	busy  int
 	group sync.WaitGroup
 }
 
-// mostLongWork is how many of them are carried out at once.
-const mostLongWork = 2
+// maxSlowRequests limits the number of concurrent slow requests.
+const maxSlowRequests = 2
 
-func (l *longWork) begin(ctx context.Context) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.ctx = ctx
+func (s *slowRequests) init(ctx context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ctx = ctx
 }
 
-// start has f run, and reports whether that was possible.
-func (l *longWork) start(f func(context.Context)) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.busy >= mostLongWork || l.ctx.Err() != nil {
+// start runs f in a new goroutine. It reports false if the limit is reached or the service has stopped.
+func (s *slowRequests) start(f func(context.Context)) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.busy >= maxSlowRequests || s.ctx.Err() != nil {
 		return false
 	}
-	l.busy++
-	l.group.Go(func() {
-		f(l.ctx)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.busy--
+	s.busy++
+	s.group.Go(func() {
+		f(s.ctx)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.busy--
 	})
 	return true
 }
 
-// end waits for all of them. The context has ended, so that none begins any more.
-func (l *longWork) end() { l.group.Wait() }
+// wait waits for the running requests. The context must have ended, so that no new request starts.
+func (s *slowRequests) wait() { s.group.Wait() }

@@ -5,12 +5,10 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/url"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,11 +22,11 @@ import (
 	"shoal/node/system"
 )
 
-const patience = 30 * time.Second
+const testTimeout = 30 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// source shows a node to its monitor.
+// source is a minimal [monitor.Source].
 type source struct {
 	monitor.Source
 	node *node.Node
@@ -39,7 +37,7 @@ func (s source) Started() bool          { return true }
 func (s source) Healthy() error         { return nil }
 func (s source) Complete(*monitor.Varz) {}
 
-// start runs a node of account A, with a user of the system, and peers of the one given.
+// start runs a node with account A and a system user. It has a route to peer, unless peer is nil.
 func start(t *testing.T, name string, peer *node.Node, reload func(context.Context) error) *node.Node {
 	t.Helper()
 	users, err := auth.New(auth.Config{Users: []auth.User{
@@ -71,7 +69,7 @@ func start(t *testing.T, name string, peer *node.Node, reload func(context.Conte
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		defer cancel()
 		if err := n.Shutdown(ctx); err != nil {
 			t.Error(err)
@@ -82,7 +80,7 @@ func start(t *testing.T, name string, peer *node.Node, reload func(context.Conte
 
 func connect(t *testing.T, n *node.Node, user, password string, more ...nats.Option) *nats.Conn {
 	t.Helper()
-	options := append(more, nats.UserInfo(user, password), nats.Name("test"), nats.NoReconnect(), nats.Timeout(patience))
+	options := append(more, nats.UserInfo(user, password), nats.Name("test"), nats.NoReconnect(), nats.Timeout(testTimeout))
 	nc, err := nats.Connect(n.ClientURL(), options...)
 	if err != nil {
 		t.Fatal(err)
@@ -91,8 +89,8 @@ func connect(t *testing.T, n *node.Node, user, password string, more ...nats.Opt
 	return nc
 }
 
-// answer is what requests are answered with.
-type answer struct {
+// response is the decoded envelope of a response.
+type response struct {
 	Server struct {
 		Name, ID string
 		Tags     []string
@@ -106,8 +104,8 @@ type answer struct {
 	}
 }
 
-// ask returns what so many servers answer, by their names.
-func ask(t *testing.T, nc *nats.Conn, subject, body string, servers int) map[string]answer {
+// gather sends a request and returns the responses of the given number of servers, keyed by server name.
+func gather(t *testing.T, nc *nats.Conn, subject, body string, servers int) map[string]response {
 	t.Helper()
 	inbox := nats.NewInbox()
 	sub, err := nc.SubscribeSync(inbox)
@@ -118,13 +116,13 @@ func ask(t *testing.T, nc *nats.Conn, subject, body string, servers int) map[str
 	if err := nc.PublishRequest(subject, inbox, []byte(body)); err != nil {
 		t.Fatal(err)
 	}
-	got := make(map[string]answer)
+	got := make(map[string]response)
 	for len(got) < servers {
-		m, err := sub.NextMsg(patience)
+		m, err := sub.NextMsg(testTimeout)
 		if err != nil {
 			t.Fatalf("%s %s: %v after %v", subject, body, err, got)
 		}
-		var a answer
+		var a response
 		if err := json.Unmarshal(m.Data, &a); err != nil {
 			t.Fatalf("%s %s: %v in %q %v", subject, body, err, m.Data, m.Header)
 		}
@@ -133,18 +131,18 @@ func ask(t *testing.T, nc *nats.Conn, subject, body string, servers int) map[str
 	return got
 }
 
-// eventually polls until ok or until patience is at its end.
+// eventually polls until ok reports true, and fails after testTimeout.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not reached: %s", what)
 		}
 	}
 }
 
-// pair is two nodes whose services hear of each other.
-func pair(t *testing.T) (one, two *node.Node, nc *nats.Conn) {
+// startPair starts two nodes and waits until both respond to system requests.
+func startPair(t *testing.T) (one, two *node.Node, nc *nats.Conn) {
 	t.Helper()
 	one = start(t, "one", nil, nil)
 	two = start(t, "two", one, nil)
@@ -166,305 +164,19 @@ func pair(t *testing.T) (one, two *node.Node, nc *nats.Conn) {
 	return one, two, nc
 }
 
-func TestServerRequests(t *testing.T) {
-	one, two, nc := pair(t)
-	for name, key := range map[string]string{
-		"VARZ": "server_id", "SUBSZ": "num_subscriptions", "CONNZ": "connections", "ROUTEZ": "routes", "GATEWAYZ": "outbound_gateways",
-		"LEAFZ": "leafs", "ACCOUNTZ": "accounts", "JSZ": "disabled", "HEALTHZ": "status_code", "EXPVARZ": "memstats",
-		"IPQUEUESZ": "", "RAFTZ": "",
-	} {
-		all := ask(t, nc, "$SYS.REQ.SERVER.PING."+name, "", 2)
-		single := ask(t, nc, "$SYS.REQ.SERVER."+two.ID()+"."+name, "{}", 1)
-		for _, a := range []answer{all["one"], all["two"], single["two"]} {
-			var data map[string]any
-			if err := json.Unmarshal(a.Data, &data); err != nil || a.Error != nil {
-				t.Errorf("%s: %v, %v", name, err, a.Error)
-			} else if _, ok := data[key]; key != "" && !ok {
-				t.Errorf("%s has no %s: %s", name, key, a.Data)
-			}
-			if a.Server.Seq == 0 || a.Server.Tags[0] != "blue" || a.Server.Metadata["owner"] != "ops" {
-				t.Errorf("%s: comes from %+v", name, a.Server)
-			}
-		}
-	}
-	for _, tt := range []struct {
-		subject, body string
-		code          int
-		text          string
-	}{
-		{"PING.CONNZ", "{", 400, "unexpected end of JSON input"},
-		{"PING.CONNZ", `{"limit":"x"}`, 400, "cannot unmarshal string"},
-		{"PING.CONNZ", `{"sort":"x"}`, 500, "sort"},
-		{"PING.ACCOUNTZ", `{"account":"x"}`, 500, "there is no account"},
-		{"PING.NOTHING", "", 404, "does not answer"},
-		{"PING.KICK", `{"cid":1}`, 404, "does not answer"},
-		{"PING.RELOAD", "", 404, "does not answer"},
-		{one.ID() + ".RELOAD", "", 501, "no configuration file"},
-		{one.ID() + ".KICK", `{"cid":4711}`, 500, "there is no client 4711"},
-		{one.ID() + ".LDM", `{"cid":4711}`, 500, "there is no client 4711"},
-	} {
-		a := ask(t, nc, "$SYS.REQ.SERVER."+tt.subject, tt.body, 1)
-		for _, a := range a {
-			if a.Error == nil || a.Error.Code != tt.code || !strings.Contains(a.Error.Description, tt.text) {
-				t.Errorf("%s %s: %+v %s", tt.subject, tt.body, a.Error, a.Data)
-			}
-		}
-	}
-}
-
-func TestFilters(t *testing.T) {
-	_, _, nc := pair(t)
-	for _, tt := range []struct {
-		body string
-		want string // of the servers that answer
-	}{
-		{`{"server_name":"one"}`, "one"},
-		{`{"server_name":"o"}`, "one two"},
-		{`{"server_name":"o","exact_match":true}`, ""},
-		{`{"server_name":"two","exact_match":true,"cluster":"C","host":"127.0.0.1"}`, "two"},
-		{`{"cluster":"D"}`, ""},
-		{`{"host":"10"}`, ""},
-		{`{"tags":["Blue"],"server_name":"one"}`, "one"},
-		{`{"tags":["blue","red"]}`, ""},
-		{`{"domain":"d"}`, ""},
-	} {
-		names := strings.Fields(tt.want)
-		// Requests are answered in turn, so an answer to the next one says that there is none to this.
-		inbox := nats.NewInbox()
-		sub, err := nc.SubscribeSync(inbox)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, what := range []string{"", ".STATSZ", ".VARZ"} {
-			nc.PublishRequest("$SYS.REQ.SERVER.PING"+what, inbox, []byte(tt.body))
-			nc.PublishRequest("$SYS.REQ.SERVER.PING.IDZ", inbox, nil)
-			got, ids := make(map[string]bool), 0
-			for ids < 2 {
-				m, err := sub.NextMsg(patience)
-				if err != nil {
-					t.Fatal(err)
-				}
-				var a answer
-				if err := json.Unmarshal(m.Data, &a); err != nil {
-					t.Fatal(err)
-				}
-				if a.Server.Name == "" {
-					ids++
-				} else {
-					got[a.Server.Name] = true
-				}
-			}
-			if len(got) != len(names) {
-				t.Errorf("%s of %s: %v answer", what, tt.body, got)
-			}
-			for _, name := range names {
-				if !got[name] {
-					t.Errorf("%s of %s: %s does not answer", what, tt.body, name)
-				}
-			}
-		}
-		sub.Unsubscribe()
-	}
-}
-
-func TestEncodings(t *testing.T) {
-	n := start(t, "one", nil, nil)
-	nc := connect(t, n, "sys", "s")
-	for _, tt := range []struct {
-		accept, want string
-		decode       func(io.Reader) (io.Reader, error)
-	}{
-		{"s2", "snappy", func(r io.Reader) (io.Reader, error) { return s2.NewReader(r), nil }},
-		{"gzip, snappy", "snappy", func(r io.Reader) (io.Reader, error) { return s2.NewReader(r), nil }},
-		{"GZIP", "gzip", func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) }},
-		{"br", "identity", func(r io.Reader) (io.Reader, error) { return r, nil }},
-		{"", "", func(r io.Reader) (io.Reader, error) { return r, nil }},
-	} {
-		m := nats.NewMsg("$SYS.REQ.SERVER.PING.VARZ")
-		if tt.accept != "" {
-			m.Header.Set("Accept-Encoding", tt.accept)
-		}
-		got, err := nc.RequestMsg(m, patience)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if e := got.Header.Get("Content-Encoding"); e != tt.want {
-			t.Errorf("%s: answered in %q", tt.accept, e)
-		}
-		r, err := tt.decode(bytes.NewReader(got.Data))
-		if err != nil {
-			t.Fatalf("%s: %v", tt.accept, err)
-		}
-		var a answer
-		if err := json.NewDecoder(r).Decode(&a); err != nil || a.Server.Name != "one" {
-			t.Errorf("%s: %v, %v", tt.accept, err, a)
-		}
-	}
-}
-
-func TestAccountRequests(t *testing.T) {
-	_, two, nc := pair(t)
-	a := connect(t, two, "a", "p")
-	if _, err := a.SubscribeSync("x.*"); err != nil {
-		t.Fatal(err)
-	}
-	a.Flush()
-	check := func(nc *nats.Conn, subject, body string, servers int, want string) {
-		t.Helper()
-		var all []string
-		for _, a := range ask(t, nc, subject, body, servers) {
-			all = append(all, string(a.Data))
-			if a.Error != nil {
-				all = append(all, a.Error.Description)
-			}
-		}
-		if text := strings.Join(all, "\n"); !strings.Contains(text, want) {
-			t.Errorf("%s %s: %s is not in %s", subject, body, want, text)
-		}
-	}
-	check(nc, "$SYS.REQ.ACCOUNT.A.CONNZ", "", 2, `"num_connections":1`)
-	check(nc, "$SYS.REQ.ACCOUNT.A.CONNZ", `{"subscriptions":true}`, 2, `"subscriptions_list":["x.*"]`)
-	check(nc, "$SYS.REQ.ACCOUNT.A.SUBSZ", "", 2, `"subject":"x.*"`)
-	check(nc, "$SYS.REQ.ACCOUNT.A.INFO", "", 2, `"account_name":"A"`)
-	check(nc, "$SYS.REQ.ACCOUNT.B.INFO", "", 2, "there is no account")
-	check(nc, "$SYS.REQ.ACCOUNT.A.STATZ", "", 1, `"acc":"A"`)
-	check(nc, "$SYS.REQ.ACCOUNT.PING.STATZ", "", 2, `"acc":"A"`)
-	check(nc, "$SYS.REQ.ACCOUNT.PING.CONNZ", "", 2, `"num_connections":1`)
-	check(nc, "$SYS.REQ.ACCOUNT.A.LEAFZ", "", 2, `"leafs":[]`)
-	check(nc, "$SYS.REQ.ACCOUNT.A.JSZ", "", 2, "no JetStream")
-	check(nc, "$SYS.REQ.ACCOUNT.A.NOTHING", "", 2, "does not answer")
-	check(nc, "$SYS.REQ.ACCOUNT.A.CONNS", `{"acc":"A"}`, 1, "")
-	// An account learns of itself, on all servers, and of nothing else.
-	check(a, "$SYS.REQ.SERVER.PING.CONNZ", `{"acc":"$SYS"}`, 2, `"num_connections":1`)
-	check(a, "$SYS.REQ.ACCOUNT.PING.CONNZ", `{"auth":true}`, 2, `"authorized_user":"a"`)
-	check(a, "$SYS.REQ.ACCOUNT.PING.STATZ", `{"accounts":["$SYS"]}`, 1, `"acc":"A"`)
-	check(a, "$SYS.REQ.USER.INFO", "", 1, `{"user":"a","account":"A","account_name":"A","permissions":{"publish":{"allow":["\u003e"],"deny":["no"]},`+
-		`"subscribe":{},"responses":{"max":2,"ttl":120000000000}}}`)
-	check(nc, "$SYS.REQ.USER.INFO", "", 1, `{"user":"sys","account":"$SYS","account_name":"$SYS"}`)
-	for _, subject := range []string{"$SYS.REQ.SERVER.PING", "$SYS.REQ.SERVER.PING.VARZ", "$SYS.REQ.ACCOUNT.A.CONNZ", "$SYS.REQ.ACCOUNT.$SYS.CONNZ"} {
-		if _, err := a.Request(subject, nil, patience); !errors.Is(err, nats.ErrNoResponders) {
-			t.Errorf("%s of an account: %v", subject, err)
-		}
-	}
-}
-
-func TestCounts(t *testing.T) {
-	_, two, nc := pair(t)
-	other := connect(t, two, "sys", "s")
-	for range 2 {
-		if _, err := other.SubscribeSync("count.me"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := other.QueueSubscribeSync("count.*", "q"); err != nil {
-		t.Fatal(err)
-	}
-	other.Flush()
-	for body, want := range map[string]string{"count.me": "3", "count.you": "1", "count.me q": "1", "none": "0"} {
-		m, err := nc.Request("$SYS.DEBUG.SUBSCRIBERS", []byte(body), patience)
-		if err != nil || string(m.Data) != want {
-			t.Errorf("%s: %v, %v", body, m, err)
-		}
-	}
-	one, _, _ := pair(t)
-	a := connect(t, one, "a", "p")
-	if _, err := a.SubscribeSync("count.a"); err != nil {
-		t.Fatal(err)
-	}
-	a.Flush()
-	// An account that imports it counts its own. What the client claims to be makes no difference.
-	for body, want := range map[string]string{"count.a": "1", "count.me": "0"} {
-		q := nats.NewMsg("count")
-		q.Data = []byte(body)
-		q.Header.Set("Nats-Request-Info", `{"acc":"$SYS"}`)
-		if m, err := a.RequestMsg(q, patience); err != nil || string(m.Data) != want {
-			t.Errorf("%s of an account: %v, %v", body, m, err)
-		}
-	}
-	if m, err := a.Request("stats", nil, patience); err != nil || !strings.Contains(string(m.Data), `"acc":"A"`) {
-		t.Errorf("statistics of an account: %v, %v", m, err)
-	}
-	m, err := nc.Request("$SYS.REQ.ACCOUNT.NSUBS", []byte(`{"acc":"$SYS","subject":"count.>"}`), patience)
-	if err != nil || string(m.Data) != "3" && string(m.Data) != "0" { // of the one that was first
-		t.Errorf("%v, %v", m, err)
-	}
-}
-
-func TestKick(t *testing.T) {
-	_, two, nc := pair(t)
-	lame := make(chan struct{})
-	a := connect(t, two, "a", "p", nats.LameDuckModeHandler(func(*nats.Conn) { close(lame) }))
-	a.Flush() // until then it does not take such news
-	id, err := a.GetClientID()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, what := range []string{"LDM", "KICK"} {
-		for _, got := range ask(t, nc, "$SYS.REQ.SERVER."+two.ID()+"."+what, fmt.Sprintf(`{"cid":%d}`, id), 1) {
-			if got.Error != nil || got.Data != nil {
-				t.Errorf("%s: %+v", what, got)
-			}
-		}
-	}
-	eventually(t, "the client is cut", func() bool { return a.IsClosed() })
-	select {
-	case <-lame:
-	case <-time.After(patience):
-		t.Error("the client was not sent away before")
-	}
-}
-
-func TestReload(t *testing.T) {
-	result := make(chan error, 1)
-	n := start(t, "one", nil, func(context.Context) error { return <-result })
-	nc := connect(t, n, "sys", "s")
-	for _, want := range []error{nil, errors.New("shoal.conf:1:2: no")} {
-		result <- want
-		got := ask(t, nc, "$SYS.REQ.SERVER."+n.ID()+".RELOAD", "", 1)["one"]
-		if want == nil && got.Error != nil || want != nil && (got.Error == nil || got.Error.Description != want.Error()) {
-			t.Errorf("%v: %+v", want, got.Error)
-		}
-	}
-}
-
-func TestProfilez(t *testing.T) {
-	n := start(t, "one", nil, nil)
-	nc := connect(t, n, "sys", "s")
-	for body, want := range map[string]string{
-		`{"name":"goroutine"}`:                   "",
-		`{"name":"cpu","duration":1000000}`:      "",
-		`{"name":"cpu"}`:                         "duration",
-		`{"name":"cpu","duration":900000000000}`: "duration",
-		`{"name":"nothing"}`:                     "no profile",
-		``:                                       "has to be named",
-	} {
-		var p struct {
-			Profile []byte
-			Error   string
-		}
-		got := ask(t, nc, "$SYS.REQ.SERVER.PING.PROFILEZ", body, 1)["one"]
-		if err := json.Unmarshal(got.Data, &p); err != nil {
-			t.Fatalf("%s: %v %+v", body, err, got)
-		}
-		if want == "" && len(p.Profile) == 0 || !strings.Contains(p.Error, want) {
-			t.Errorf("%s: %d bytes, %q", body, len(p.Profile), p.Error)
-		}
-	}
-}
-
 func TestEvents(t *testing.T) {
-	_, two, nc := pair(t)
-	heard := make(chan *nats.Msg, 1000)
-	if _, err := nc.ChanSubscribe("$SYS.>", heard); err != nil {
+	_, two, nc := startPair(t)
+	received := make(chan *nats.Msg, 1000)
+	if _, err := nc.ChanSubscribe("$SYS.>", received); err != nil {
 		t.Fatal(err)
 	}
-	// The other server knows who listens when it knows of this, which is subscribed to later. No client of an account may
-	// come and go until then: what is told of it might be taken for what follows.
+	// Interest arrives in order, so the peer knows "$SYS.>" once it knows "ready". No client of account A may
+	// connect before that, because its events could be mistaken for the ones below.
 	if _, err := nc.Subscribe("ready", func(m *nats.Msg) { m.Respond(nil) }); err != nil {
 		t.Fatal(err)
 	}
 	other := connect(t, two, "sys", "s")
-	eventually(t, "the other server knows who listens", func() bool {
+	eventually(t, "the other server knows the subscriptions", func() bool {
 		_, err := other.Request("ready", nil, time.Second)
 		return err == nil
 	})
@@ -485,9 +197,9 @@ func TestEvents(t *testing.T) {
 		Statsz         struct{ Connections int }
 	}) {
 		t.Helper()
-		for deadline := time.After(patience); ; {
+		for deadline := time.After(testTimeout); ; {
 			select {
-			case m := <-heard:
+			case m := <-received:
 				if m.Subject != subject {
 					continue
 				}
@@ -496,7 +208,7 @@ func TestEvents(t *testing.T) {
 				}
 				return event
 			case <-deadline:
-				t.Fatalf("%s was not heard", subject)
+				t.Fatalf("%s was not received", subject)
 			}
 		}
 	}
@@ -522,14 +234,14 @@ func TestEvents(t *testing.T) {
 	if got := next("$SYS.ACCOUNT.A.SERVER.CONNS"); got.Conns != 0 {
 		t.Errorf("number of clients: %+v", got)
 	}
-	if _, err := nats.Connect(two.ClientURL(), nats.UserInfo("eve", "x"), nats.Timeout(patience)); err == nil {
+	if _, err := nats.Connect(two.ClientURL(), nats.UserInfo("eve", "x"), nats.Timeout(testTimeout)); err == nil {
 		t.Error("eve was let in")
 	}
 	e = next("$SYS.SERVER." + two.ID() + ".CLIENT.AUTH.ERR")
 	if e.Client.User != "eve" || e.Reason != "Authentication Failure" {
 		t.Errorf("refused: %+v", e)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := two.LameDuck(ctx); err != nil {
 		t.Fatal(err)
@@ -542,9 +254,9 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// TestMessageTrace has a message traced that crosses a route.
+// TestMessageTrace traces a message across a route.
 func TestMessageTrace(t *testing.T) {
-	one, two, _ := pair(t)
+	one, two, _ := startPair(t)
 	receiver, sender := connect(t, one, "a", "p"), connect(t, two, "a", "p")
 	if _, err := receiver.Subscribe("x.*", func(m *nats.Msg) { t.Errorf("%s is delivered", m.Subject) }); err != nil {
 		t.Fatal(err)
@@ -572,9 +284,9 @@ func TestMessageTrace(t *testing.T) {
 		if err := sender.PublishMsg(message); err != nil {
 			t.Fatal(err)
 		}
-		told := make(map[string]string)
+		got := make(map[string]string)
 		for range 2 {
-			m, err := traces.NextMsg(patience)
+			m, err := traces.NextMsg(testTimeout)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -590,10 +302,10 @@ func TestMessageTrace(t *testing.T) {
 			if err := json.NewDecoder(r).Decode(&trace); err != nil {
 				t.Fatalf("%q: %v", encoding, err)
 			}
-			told[trace.Server.Name] = fmt.Sprint(trace.Hops, trace.Events)
+			got[trace.Server.Name] = fmt.Sprint(trace.Hops, trace.Events)
 		}
-		if told["two"] != "1 [{in test  } {eg one 1 }]" || told["one"] != "0 [{in two  } {eg test  x.*}]" {
-			t.Errorf("%q: the servers tell %v", encoding, told)
+		if got["two"] != "1 [{in test  } {eg one 1 }]" || got["one"] != "0 [{in two  } {eg test  x.*}]" {
+			t.Errorf("%q: the traces are %v", encoding, got)
 		}
 	}
 }

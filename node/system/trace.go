@@ -2,10 +2,10 @@ package system
 
 import "shoal/node"
 
-// mostTraced is the size of the traces that may wait to be told, roughly and in bytes.
-const mostTraced = 16 << 20
+// maxTraceBytes limits the approximate total size of queued traces.
+const maxTraceBytes = 16 << 20
 
-// messageTrace is what a server tells of a message.
+// messageTrace is one server's trace of a message.
 type messageTrace struct {
 	Server server `json:"server"`
 	*node.MessageTrace
@@ -14,22 +14,22 @@ type messageTrace struct {
 // Traced implements [node.SystemService].
 func (s *Service) Traced(account, subject string, t *node.MessageTrace) {
 	size := int64(t.Request.Size + 256*len(t.Events))
-	if s.traced.Add(size) > mostTraced {
-		s.traced.Add(-size)
-		s.events.lose()
+	if s.traceBytes.Add(size) > maxTraceBytes {
+		s.traceBytes.Add(-size)
+		s.events.drop()
 		return
 	}
 	encoding := ""
 	if accepted := t.Request.Header["Accept-Encoding"]; len(accepted) > 0 {
 		encoding = encodingOf(accepted[0])
 	}
-	tell := func() {
-		defer s.traced.Add(-size)
+	publish := func() {
+		defer s.traceBytes.Add(-size)
 		s.client.PublishIn(account, subject, encodingHeader(encoding), func() []byte {
 			return compress(s.encode(messageTrace{s.self(), t}), encoding)
 		})
 	}
-	if !s.events.push(tell) {
-		s.traced.Add(-size)
+	if !s.events.push(publish) {
+		s.traceBytes.Add(-size)
 	}
 }
