@@ -9,52 +9,54 @@ import (
 	"time"
 )
 
-// Cost is what an answer to credentials costs.
+// Cost classifies a credential check by the rate limit that applies to it.
 type Cost int
 
 const (
-	// Free: it was told before, or is about a secret without a user, such as a token. Those are long, and all clients of
-	// an address may have the same, so they are always looked at.
+	// Free means no limit. The result is cached, or the secret has no user, like a token. Tokens are long,
+	// and all clients at an address may share one, so they are always checked.
 	Free Cost = iota
-	// Guess: a password is compared in clear text. The user at that address may have so many wrong ones.
+	// Guess means that a password is compared in clear text. Failures are limited per user and address.
 	Guess
-	// Hash: a password is hashed. The address may have so many wrong ones.
+	// Hash means that a password is hashed. Failures are limited per address.
 	Hash
 )
 
-// Attempt is a login that is tried from an address.
+// Attempt is one login attempt from an address.
 //
-// After too many guesses, logins are refused without a look at their credentials. That must not lock out whoever else is
-// behind the same proxy, or in the same office. So passwords in clear text are counted for each user of an address, see
-// [tallies]. Hashes cost the processor, so they are counted for the address. There are exceptions for those who are
-// unlikely to guess: users of whom nothing wrong has come from there, and those who come again with what was not looked
-// at, since a guesser does better to try something else. The latter have half of the exceptions for themselves.
+// After too many failures, logins are rejected without a check of their credentials. This must not lock out
+// other clients behind the same proxy or in the same office. So clear-text failures are counted per user and
+// address; see [guessTable]. Hashes cost CPU time, so they are counted per address.
+//
+// Two kinds of attempts are unlikely to be guesses and may be exempted from the hash limit: attempts of a
+// user without failures from that address, and retries of credentials that were not checked. An attacker
+// gains more by trying new credentials. Half of the exemptions are reserved for retries.
 type Attempt struct {
 	failures *Failures
 	ip       string
-	// user is the name, and credentials are what is presented for it, as HMACs with the address. They are zero for
-	// those who give neither a name nor a token, who get no exceptions.
+	// user and credentials are HMACs of the user name and of the full credentials, each with the address.
+	// They are zero if the client gives neither a name nor a token. Such a client gets no exemption.
 	user, credentials digest
-	again             bool // the same was not looked at before
+	retry             bool // the same credentials were rejected unchecked before
 
-	// What follows is set when a password is hashed.
+	// The fields below are set when a password is hashed.
 
-	first    bool // nothing wrong has come of the user from there, and this is the only attempt at the moment
-	excepted bool
+	first  bool // the user has no failures and no other running attempt from this address
+	exempt bool
 }
 
-// Attempt returns a login that is going to be tried from an address.
+// Attempt prepares a login attempt from the address ip.
 func (f *Failures) Attempt(ip string, c Credentials) *Attempt {
 	a := &Attempt{failures: f, ip: ip}
 	if c.User != "" || c.Token != "" {
 		a.user = f.digest(ip, c.User)
 		a.credentials = f.digest(ip, c.User, c.Password, c.Token)
-		a.again = f.unanswered.has(a.credentials)
+		a.retry = f.unchecked.has(a.credentials)
 	}
 	return a
 }
 
-// digest returns under what texts that came from an address are remembered.
+// digest returns the key under which texts from the address ip are recorded.
 func (f *Failures) digest(ip string, texts ...string) digest {
 	mac := hmac.New(sha256.New, f.key[:])
 	at := network(ip).As16()
@@ -66,99 +68,101 @@ func (f *Failures) digest(ip string, texts ...string) digest {
 	return digest(mac.Sum(nil))
 }
 
-// Suspect reports whether this is likely to be a guess, see [Failures.Suspects].
-func (a *Attempt) Suspect() bool { return !a.excepted && a.failures.Suspects(a.ip, time.Now()) }
+// Suspect reports whether the attempt is likely a guess; see [Failures.Suspects].
+func (a *Attempt) Suspect() bool { return !a.exempt && a.failures.Suspects(a.ip, time.Now()) }
 
-// Try has the login decide, which returns why it is refused, if it is. After too many guesses the login is not asked,
-// and the error is an [ErrBusy]. hold is for how long the answer should be held back.
-func (a *Attempt) Try(cost Cost, login func() error) (hold time.Duration, err error) {
-	tally := a.tally()
+// Try calls login and returns its error. After too many failures it skips login and returns an error that
+// wraps [ErrBusy]. The caller should wait for delay before it responds.
+func (a *Attempt) Try(cost Cost, login func() error) (delay time.Duration, err error) {
+	limiter := a.limiter()
 	switch {
-	case cost == Free, cost == Guess && !tally.isFull():
+	case cost == Free, cost == Guess && !limiter.isFull():
 		err = login()
 	case cost == Hash && a.begin(time.Now()):
 		err = login()
 		a.end(err, time.Now())
 	default:
-		err = errGuesses
+		err = errRateLimited
 	}
 	if err == nil {
 		return 0, nil
 	}
 	if cost != Free {
-		// A password that had to be hashed was compared in clear text before, so it counts, hashed or not.
-		tally.add()
+		// Count the failure even if the hash was skipped, because the password was already compared in clear
+		// text.
+		limiter.add()
 	}
 	if a.isNamed() && errors.Is(err, ErrBusy) {
-		a.failures.unanswered.add(a.credentials)
+		a.failures.unchecked.add(a.credentials)
 	}
 	return a.failures.Failed(a.ip, time.Now()), err
 }
 
-// tally returns where the login counts if it is wrong. Those who come again have another one, if that of everybody is
-// full.
-func (a *Attempt) tally() tally {
-	everybody, again := a.failures.tallies.of(a.user)
-	if a.again && everybody.isFull() {
-		return again
+// limiter returns the limiter that counts a failure of this attempt. A retry uses a reserve limiter if the
+// regular one is full.
+func (a *Attempt) limiter() guessLimiter {
+	regular, reserve := a.failures.clearText.limiters(a.user)
+	if a.retry && regular.isFull() {
+		return reserve
 	}
-	return everybody
+	return regular
 }
 
 func (a *Attempt) isNamed() bool { return a.user != digest{} }
 
-// begin reports whether a password may be hashed. That takes a while, so it counts at once: else as many as come while
-// the first is hashed would be allowed.
+// begin reserves a hash and reports whether the limits allow it. The reservation counts at once, because
+// hashing is slow. Otherwise all attempts that arrive during the first hash would pass.
 func (a *Attempt) begin(now time.Time) bool {
 	f := a.failures
 	first := a.isNamed() && !f.refused.has(a.user)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, tried := f.tried[a.user]; first && !tried {
+	if _, tried := f.firstAttempts[a.user]; first && !tried {
 		a.first = true
 	}
-	d := f.of(network(a.ip), now)
-	left := guessBurst - d.guesses
-	allowed := left >= float64(1+d.pending)
+	b := f.bucket(network(a.ip), now)
+	left := guessBurst - b.guesses
+	allowed := left >= float64(1+b.pending)
 	if a.first {
-		// After a restart, many users of one address come at once. They may have two thirds of the places for hashes.
-		allowed = left >= 1 && d.pending < max(guessBurst, (1+maxQueued)*runtime.GOMAXPROCS(0))
+		// After a restart, many users connect from one address at once. They may fill two thirds of the hash
+		// queue.
+		allowed = left >= 1 && b.pending < max(guessBurst, (1+maxQueued)*runtime.GOMAXPROCS(0))
 	}
-	if !allowed || d.refusals >= refusalBurst {
-		a.excepted = f.except(a.first, a.again, now)
+	if !allowed || b.refusals >= refusalBurst {
+		a.exempt = f.takeExemption(a.first, a.retry, now)
 	}
 	switch {
-	case a.excepted:
+	case a.exempt:
 	case !allowed:
 		return false
 	default:
-		d.pending++
+		b.pending++
 	}
 	if a.first {
-		f.tried[a.user] = struct{}{}
+		f.firstAttempts[a.user] = struct{}{}
 	}
 	return true
 }
 
-// except reports whether there is an exception left for the first attempt of a user, or for one that comes again.
-// One or two are looked at at a time, so that hashes for other addresses hardly wait for them. The caller holds mu.
-func (f *Failures) except(first, again bool, now time.Time) bool {
-	left, places := 0.0, 0
+// takeExemption reserves an exemption for a first attempt or a retry, and reports whether one was available.
+// At most two run at a time, so they barely delay the hashes of other addresses. The caller holds mu.
+func (f *Failures) takeExemption(first, retry bool, now time.Time) bool {
+	limit, slots := 0.0, 0
 	switch {
-	case again:
-		left, places = guessBurst, 2
+	case retry:
+		limit, slots = guessBurst, 2
 	case first:
-		left, places = guessBurst/2, 1
+		limit, slots = guessBurst/2, 1
 	}
-	f.excepted.settle(now)
-	if f.excepted.guesses+1 > left || f.excepted.pending >= places {
+	f.exempt.leak(now)
+	if f.exempt.guesses+1 > limit || f.exempt.pending >= slots {
 		return false
 	}
-	f.excepted.pending++
+	f.exempt.pending++
 	return true
 }
 
-// end is called after a password was hashed, with what came out.
+// end releases the reservation that begin made and records the result of the hash.
 func (a *Attempt) end(err error, now time.Time) {
 	f := a.failures
 	wrong := err != nil && !errors.Is(err, ErrBusy)
@@ -168,17 +172,17 @@ func (a *Attempt) end(err error, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if a.first {
-		delete(f.tried, a.user)
+		delete(f.firstAttempts, a.user)
 	}
-	at, d := network(a.ip), &f.excepted
-	if !a.excepted {
-		d = f.of(at, now)
+	at, b := network(a.ip), &f.exempt
+	if !a.exempt {
+		b = f.bucket(at, now)
 	}
 	if wrong {
-		d.guesses++
+		b.guesses++
 	}
-	d.pending = max(0, d.pending-1) // the address may have been forgotten meanwhile
-	if !a.excepted && d.guesses+d.refusals == 0 && d.pending == 0 {
+	b.pending = max(0, b.pending-1) // the address may have been evicted meanwhile
+	if !a.exempt && b.guesses+b.refusals == 0 && b.pending == 0 {
 		delete(f.addresses, at)
 	}
 }

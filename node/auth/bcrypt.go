@@ -9,35 +9,35 @@ import (
 	"golang.org/x/crypto/blowfish" //lint:ignore SA1019 bcrypt is made of it
 )
 
-// A hash is computed in pieces of about half a millisecond, with rests in between. At a stretch it would keep
-// a processor for tens of milliseconds, and the goroutines that are queued there would wait, as would messages.
-// So it takes three times as long as it needs to, and a third of a processor meanwhile. For suspects it takes
-// twenty times as long, and a twentieth of a processor.
+// A hash is computed in batches of about half a millisecond, with a pause after each. Without pauses it would
+// occupy a CPU for tens of milliseconds and delay other goroutines and their messages. With them it takes
+// three times as long and uses a third of a CPU. For a suspect address it takes twenty times as long and uses
+// a twentieth.
 const (
-	hashPiece    = 10 // rounds
-	suspectPiece = 1
-	hashRest     = time.Millisecond
+	hashBatch    = 10 // rounds per batch
+	suspectBatch = 1
+	hashPause    = time.Millisecond
 )
 
-// A bcrypt hash is "$2a$", the cost in two digits, "$", the salt and the sum of 23 bytes, both in base64 with an
-// alphabet of its own.
+// A bcrypt hash consists of "$2a$", a two-digit cost, "$", the salt and a 23-byte checksum. The last two are
+// in base64 with a special alphabet.
 const (
 	hashLength = 60
-	saltAt     = 7
-	sumAt      = 29
+	saltOffset = 7
+	sumOffset  = 29
 	sumBytes   = 23
 )
 
 var hashEncoding = base64.NewEncoding("./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789").WithPadding(base64.NoPadding)
 
-// isHashOf reports whether a bcrypt hash is that of a password. It says what
-// [bcrypt.CompareHashAndPassword] does, but lets others work after each piece of so many rounds.
-func isHashOf(hash, password string, piece int) bool {
+// isHashOf reports whether hash is a bcrypt hash of password. It agrees with [bcrypt.CompareHashAndPassword],
+// but pauses after every batch rounds.
+func isHashOf(hash, password string, batch int) bool {
 	cost, err := bcrypt.Cost([]byte(hash))
 	if err != nil || len(hash) != hashLength {
 		return false
 	}
-	salt, err := hashEncoding.DecodeString(hash[saltAt:sumAt])
+	salt, err := hashEncoding.DecodeString(hash[saltOffset:sumOffset])
 	if err != nil {
 		return false
 	}
@@ -47,8 +47,8 @@ func isHashOf(hash, password string, piece int) bool {
 		return false
 	}
 	for i := range 1 << cost {
-		if i%piece == piece-1 {
-			time.Sleep(hashRest)
+		if i%batch == batch-1 {
+			time.Sleep(hashPause)
 		}
 		blowfish.ExpandKey(key, c)
 		blowfish.ExpandKey(salt, c)
@@ -60,5 +60,5 @@ func isHashOf(hash, password string, piece int) bool {
 		}
 	}
 	sum := hashEncoding.EncodeToString(text[:sumBytes])
-	return subtle.ConstantTimeCompare([]byte(sum), []byte(hash[sumAt:])) == 1
+	return subtle.ConstantTimeCompare([]byte(sum), []byte(hash[sumOffset:])) == 1
 }

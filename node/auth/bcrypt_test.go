@@ -7,9 +7,9 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// TestIsHashOf compares with the library, which decides what is a hash of what.
+// TestIsHashOf compares isHashOf with package bcrypt.
 func TestIsHashOf(t *testing.T) {
-	long := strings.Repeat("z", 72) // as much as counts
+	long := strings.Repeat("z", 72) // the most that bcrypt uses
 	for i, password := range []string{"", "p", "pässword", "with\x00zero", strings.Repeat("x", 56), long} {
 		made, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost+i%2)
 		if err != nil {
@@ -24,13 +24,13 @@ func TestIsHashOf(t *testing.T) {
 			{hash, password + "x"},
 			{hash, "other"},
 			{hash[:end] + string(hash[end]^1), password},
-			{hash[:saltAt] + "!" + hash[saltAt+1:], password},
+			{hash[:saltOffset] + "!" + hash[saltOffset+1:], password},
 			{hash[:end], password},
 			{"$2a$10$", password},
 		} {
 			want := bcrypt.CompareHashAndPassword([]byte(tt.hash), []byte(tt.password)) == nil
-			if got := isHashOf(tt.hash, tt.password, []int{suspectPiece, hashPiece}[i%2]); got != want {
-				t.Errorf("%q is one of %q: %t, want %t", tt.hash, tt.password, got, want)
+			if got := isHashOf(tt.hash, tt.password, []int{suspectBatch, hashBatch}[i%2]); got != want {
+				t.Errorf("%q is a hash of %q: %t, want %t", tt.hash, tt.password, got, want)
 			}
 		}
 	}

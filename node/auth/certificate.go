@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// attributes are the names of the parts of a distinguished name that a user may be mapped by. A
-// subject with others names nobody.
+// attributes maps OIDs to the attribute names that can identify a user. A subject with any other attribute
+// matches no user.
 var attributes = map[string]string{
 	"2.5.4.3":                   "CN",
 	"2.5.4.5":                   "SERIALNUMBER",
@@ -28,11 +28,11 @@ var attributes = map[string]string{
 
 const domainComponent = "0.9.2342.19200300.100.1.25"
 
-// distinguishedName is a name such as "CN=alice,O=x", part by part. A part has its attributes as
-// "NAME=value", sorted.
+// distinguishedName is a parsed name such as "CN=alice,O=x". Each element is one part of the name and holds
+// its sorted attributes as "NAME=value".
 type distinguishedName [][]string
 
-// parseName reads a distinguished name as RFC 4514 writes it. It reports false for what is none.
+// parseName parses a distinguished name in the format of RFC 4514. It reports false if s is invalid.
 func parseName(s string) (distinguishedName, bool) {
 	var name distinguishedName
 	var part []string
@@ -59,14 +59,14 @@ func parseName(s string) (distinguishedName, bool) {
 	}
 }
 
-// parseValue reads a value up to the separator that ends it, which is 0 at the end of the text.
+// parseValue parses an attribute value. end is the separator after it, or 0 at the end of s.
 func parseValue(s string) (value string, end byte, rest string, ok bool) {
 	s = strings.TrimLeft(s, " ")
 	if strings.HasPrefix(s, "#") {
-		return "", 0, "", false // binary
+		return "", 0, "", false // binary values are not supported
 	}
 	var b []byte
-	kept := 0 // as far as blanks at the end do not matter
+	kept := 0 // length of b without unescaped trailing spaces
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; c {
 		case ',', '+':
@@ -101,16 +101,16 @@ func (n distinguishedName) equal(other distinguishedName) bool {
 	return slices.EqualFunc(n, other, slices.Equal[[]string])
 }
 
-// sorted returns the name with its parts in an order that does not depend on the one they had.
+// sorted returns a copy of n with its parts in canonical order.
 func (n distinguishedName) sorted() distinguishedName {
 	s := slices.Clone(n)
 	slices.SortFunc(s, slices.Compare[[]string])
 	return s
 }
 
-// subjectNames returns the subject of a certificate as a distinguished name, nil if it has
-// attributes without a name, and as the text by which Go programs know it. That is empty if it would leave out
-// attributes, for then others with the same text may have other ones there.
+// subjectNames returns the subject of a certificate in two forms. name is nil if the subject has unknown
+// attributes. text is the form that Go programs print. It is empty if that form would omit attributes,
+// because different subjects could then have the same text.
 func subjectNames(cert *x509.Certificate) (name distinguishedName, text string) {
 	var raw pkix.RDNSequence
 	if _, err := asn1.Unmarshal(cert.RawSubject, &raw); err != nil {
@@ -118,7 +118,7 @@ func subjectNames(cert *x509.Certificate) (name distinguishedName, text string) 
 	}
 	var domains []string
 	known := true
-	missing := 0 // in the text
+	missing := 0 // attributes that text omits
 	for _, set := range raw {
 		var part []string
 		missing += len(set)
@@ -151,53 +151,52 @@ func subjectNames(cert *x509.Certificate) (name distinguishedName, text string) 
 	return name, strings.Join(append([]string{shown.String()}, domains...), ",")
 }
 
-// certificateUser returns the user that a certificate names, the more specific names first: e-mail
-// addresses, host names, URIs, and then the subject.
-func (u *Users) certificateUser(cert *x509.Certificate, connection string) *account {
+// certificateUser returns the user that a certificate identifies. It tries the most specific names first:
+// e-mail addresses, host names, URIs and then the subject.
+func (u *Users) certificateUser(cert *x509.Certificate, connection string) *userEntry {
 	names := slices.Concat(cert.EmailAddresses, cert.DNSNames)
 	for _, uri := range cert.URIs {
 		names = append(names, uri.String())
 	}
 	for _, n := range names {
-		if a := u.names[n]; a != nil && a.comesBy(connection) {
-			return a
+		if e := u.names[n]; e != nil && e.allowsConnection(connection) {
+			return e
 		}
 	}
 	subject, text := subjectNames(cert)
 	if len(subject) > 0 {
-		if a := u.byDistinguishedName(subject, connection); a != nil {
-			return a
+		if e := u.byDistinguishedName(subject, connection); e != nil {
+			return e
 		}
 	}
-	if a := u.names[text]; a != nil && a.comesBy(connection) {
-		return a
+	if e := u.names[text]; e != nil && e.allowsConnection(connection) {
+		return e
 	}
 	return nil
 }
 
-// NamedBy reports whether a certificate names the user of that name, as one of several users would be found
-// by it.
+// NamedBy reports whether cert identifies the named user, by the same rules as [Config.MapCertificates].
 func NamedBy(cert *x509.Certificate, name string) bool {
-	a := &account{user: &User{Name: name}}
-	u := &Users{names: map[string]*account{name: a}}
+	e := &userEntry{user: &User{Name: name}}
+	u := &Users{names: map[string]*userEntry{name: e}}
 	var ok bool
-	if a.name, ok = parseName(name); ok {
-		u.distinguished = []*account{a}
+	if e.name, ok = parseName(name); ok {
+		u.distinguished = []*userEntry{e}
 	}
 	return u.certificateUser(cert, "") != nil
 }
 
 // byDistinguishedName returns the user whose name has the same parts, preferably in the same order.
-func (u *Users) byDistinguishedName(subject distinguishedName, connection string) *account {
-	var reordered *account
+func (u *Users) byDistinguishedName(subject distinguishedName, connection string) *userEntry {
+	var reordered *userEntry
 	sorted := subject.sorted()
-	for _, a := range u.distinguished {
+	for _, e := range u.distinguished {
 		switch {
-		case !a.comesBy(connection):
-		case a.name.equal(subject):
-			return a
-		case reordered == nil && a.name.sorted().equal(sorted):
-			reordered = a
+		case !e.allowsConnection(connection):
+		case e.name.equal(subject):
+			return e
+		case reordered == nil && e.name.sorted().equal(sorted):
+			reordered = e
 		}
 	}
 	return reordered

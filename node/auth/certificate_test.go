@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"encoding/base64"
 	"math/big"
 	"net/url"
 	"reflect"
@@ -61,13 +62,13 @@ func TestCertificateUser(t *testing.T) {
 		{"the common name alone is no subject", certificate(t, x509.Certificate{}, cn), []string{"alice"}, ""},
 		{"all parts", certificate(t, x509.Certificate{}, o, cn), []string{"CN=alice"}, ""},
 		{"written as RFC 2253", certificate(t, x509.Certificate{}, o, ou, cn), []string{`CN=alice,OU=u,O=x\, y`}, `CN=alice,OU=u,O=x\, y`},
-		{"with blanks, and names in small letters", certificate(t, x509.Certificate{}, o, cn), []string{`cn=alice, o=x\2c y`}, `cn=alice, o=x\2c y`},
+		{"with spaces and lower-case names", certificate(t, x509.Certificate{}, o, cn), []string{`cn=alice, o=x\2c y`}, `cn=alice, o=x\2c y`},
 		{"another order", certificate(t, x509.Certificate{}, o, ou, cn), []string{`OU=u,CN=alice,O=x\, y`}, `OU=u,CN=alice,O=x\, y`},
 		{"the right order goes first", certificate(t, x509.Certificate{}, o, cn), []string{`O=x\, y,CN=alice`, `CN=alice,O=x\, y`}, `CN=alice,O=x\, y`},
 		{"domain components", certificate(t, x509.Certificate{}, dc1, dc2, cn), []string{"CN=alice,DC=acme,DC=com"}, "CN=alice,DC=acme,DC=com"},
 		{"another value", certificate(t, x509.Certificate{}, cn), []string{"CN=Alice"}, ""},
 		{"an attribute without a name", certificate(t, x509.Certificate{}, cn, attribute("z", 1, 2, 3)), []string{"CN=alice"}, ""},
-		{"somebody with the same common name", certificate(t, x509.Certificate{}, o, cn, attribute("m", 0, 9, 2342, 19200300, 100, 1, 1)),
+		{"another subject with the same common name", certificate(t, x509.Certificate{}, o, cn, attribute("m", 0, 9, 2342, 19200300, 100, 1, 1)),
 			[]string{`CN=alice,O=x\, y`}, ""},
 		{"two common names", certificate(t, x509.Certificate{}, attribute("mallory", 2, 5, 4, 3), cn), []string{"CN=alice"}, ""},
 		{"another domain", certificate(t, x509.Certificate{}, dc1, cn), []string{"CN=alice"}, ""},
@@ -83,7 +84,7 @@ func TestCertificateUser(t *testing.T) {
 			for _, n := range tt.users {
 				c.Users = append(c.Users, User{Name: n})
 			}
-			// What the client calls itself does not count.
+			// The user name that the client sends is ignored.
 			id, err := mustUsers(t, c).Authenticate(Credentials{User: tt.users[0], Certificate: tt.cert})
 			got := ""
 			if err == nil {
@@ -96,7 +97,8 @@ func TestCertificateUser(t *testing.T) {
 	}
 }
 
-// A user with a password needs that beside the certificate, and one with a key needs none.
+// TestCertificateAndSecrets checks that a user with a password needs both it and the certificate, and that an
+// nkey user needs no certificate.
 func TestCertificateAndSecrets(t *testing.T) {
 	cert := certificate(t, x509.Certificate{DNSNames: []string{"a"}})
 	pair, public := key(t)
@@ -151,3 +153,5 @@ func FuzzParseName(f *testing.F) {
 		}
 	})
 }
+
+func base64url(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }

@@ -2,60 +2,56 @@ package auth
 
 import "time"
 
-// Config says who may connect, as an operator configures it. It is plain data; [New] makes it into
-// something that decides.
+// Config describes the clients that may connect. It is plain data; [New] builds an authenticator from it.
 type Config struct {
-	// User and Password, or Token, admit whoever presents them, as the only ones. Password and Token
-	// may be bcrypt hashes.
+	// User and Password, or Token, are the only accepted credentials if set. Password and Token may be bcrypt
+	// hashes.
 	User, Password, Token string
-	// Permissions are those of the holders of User or Token, and of users without permissions of
-	// their own.
+	// Permissions apply to User or Token, and are the default for Users.
 	Permissions *Permissions
-	// Users are admitted each with credentials of their own.
+	// Users lists users with individual credentials.
 	Users []User
-	// NoAuthUser is the name of the user that a client becomes which presents no credentials.
+	// NoAuthUser names the user for clients without credentials.
 	NoAuthUser string
 	// MapCertificates admits a client as the user that its verified TLS certificate names.
 	MapCertificates bool
 }
 
-// User is somebody who may connect.
+// User describes one user.
 type User struct {
 	// Name and Password are the credentials, or Name alone if a certificate names the user.
 	// Password may be a bcrypt hash.
 	Name, Password string
-	// NKey is the public key of a user who proves to have the private one, instead of Name and
-	// Password.
+	// NKey is the user's public key. It replaces Name and Password: the client proves that it has the private
+	// key.
 	NKey string
-	// Account is the name of the account that the user works in; empty is the global one.
+	// Account names the user's account. Empty means the global account.
 	Account string
-	// Permissions are what the user may do; nil is what [Config.Permissions] says.
+	// Permissions restrict the user. Nil means [Config.Permissions].
 	Permissions *Permissions
-	// ConnectionTypes are the kinds of connections the user may come by, such as STANDARD or
-	// WEBSOCKET; none is all.
+	// ConnectionTypes lists the allowed connection types, such as STANDARD or WEBSOCKET. Empty allows all.
 	ConnectionTypes []string
 }
 
-// Permissions are what a user may publish and subscribe to.
+// Permissions restrict the subjects that a user may publish and subscribe to.
 type Permissions struct {
 	Publish, Subscribe SubjectRules
-	// Responses lets the user answer the requests that it receives; nil does not.
+	// Responses, if not nil, allows the user to reply to received requests.
 	Responses *ResponseRule
 }
 
-// SubjectRules are subjects, which may have wildcards. What is denied is so although it is allowed
-// as well. With nothing in Allow, everything is allowed that is not denied; but a list that is empty
-// without being nil allows nothing. For subscriptions, "subject queue" is about a queue group, whose
-// name may have wildcards as well.
+// SubjectRules lists allowed and denied subjects, which may have wildcards. Deny takes precedence. A nil
+// Allow allows every subject that is not denied; an empty, non-nil Allow allows none. For subscriptions, a
+// rule "subject queue" applies to a queue group, whose name may also have wildcards.
 type SubjectRules struct {
 	Allow, Deny []string
 }
 
-// ResponseRule limits the answers to a request.
+// ResponseRule limits the responses to a request.
 type ResponseRule struct {
-	// Max is the number of messages to one reply subject; 0 is the default of 1, -1 no limit.
+	// Max limits the messages per reply subject. 0 means 1, and -1 means no limit.
 	Max int
-	// Expires is the time for them after the request; 0 is the default of two minutes, negative no
-	// limit.
+	// Expires limits the time between request and response. 0 means two minutes, and a negative value means
+	// no limit.
 	Expires time.Duration
 }

@@ -7,137 +7,135 @@ import (
 	"time"
 )
 
-// What one address may cost. The numbers protect two things.
+// Rate limits per address. They protect two resources.
 //
-// Processors: an address has two wrong passwords hashed a second, which is a fifth of a core with hashes of the usual
-// cost. A person or a program that was configured wrongly stays below that, and whoever guesses gets 170,000 guesses a
-// day. Since [Users] remember outcomes, thousands of clients behind one address with one wrong password are one guess,
-// not thousands, and those with right ones that were in before are none.
+// CPU: the server hashes two wrong passwords per second for an address, which takes a fifth of a core at the
+// usual bcrypt cost. A person or a misconfigured program stays below that, and an attacker gets 170,000
+// guesses a day. [Users] caches results, so thousands of clients with the same wrong password count as one
+// guess. A correct password that was checked before does not count.
 //
-// Connections: who is refused comes back at once, and the server does nothing but accept. From the
-// twentieth refusal on, within a second or two, a refusal is held back for so long that an address
-// gets ten per second for each of its connections. An address that goes on like this is suspect: its hashes are
-// computed one by one and slowly, so that messages do not wait for them.
+// Connections: refused clients reconnect at once and could keep the server busy accepting. After twenty
+// refusals within a second or two, further refusals are delayed to slow the address toward ten per second. An
+// address that continues is suspect. Its hashes run slowly and one at a time, so they do not delay messages.
 //
-// Whoever has a right password at such an address is told apart from those who guess there, see [Attempt].
+// [Attempt] explains how a client with a correct password still logs in from such an address.
 const (
 	guessBurst   = 10
 	guessRate    = 2 // per second
 	refusalBurst = 20
 	refusalRate  = 10 // per second
-	// maxHold is for how long a refusal is held back at most. A client that waits for the answer
-	// gives up after two seconds.
-	maxHold = time.Second
+	// maxDelay limits the delay of a refusal. Clients time out after two seconds.
+	maxDelay = time.Second
 )
 
-// maxAddresses is how many addresses are remembered. Beyond that, those that have done least are
-// forgotten: whoever has that many is held in check by the number of hashes at once alone.
+// maxAddresses limits the number of tracked addresses. Beyond it, addresses with few failures are evicted.
+// Only the limit on concurrent hashes restrains an attacker with that many addresses.
 const maxAddresses = 16384
 
-// Failures count failed logins for each remote address, see [Network]. It is safe for concurrent use.
+// Failures counts and limits failed logins per remote address; see [Network]. It is safe for concurrent use.
 type Failures struct {
 	key [32]byte
-	// refused are the names that were refused lately, and unanswered the credentials that were turned away without a
-	// look, with the address from which they came.
-	refused, unanswered memory
-	tallies             tallies
+	// refused holds the user names that failed recently. unchecked holds the credentials that were rejected
+	// without a check. The digests in both include the address.
+	refused, unchecked digestCache
+	clearText          guessTable
 
-	// mu guards what follows.
-	mu        sync.Mutex
-	addresses map[netip.Addr]*debts
-	excepted  debts               // of all exceptions together
-	tried     map[digest]struct{} // names of which the first attempt is being looked at
+	// mu guards the fields below.
+	mu            sync.Mutex
+	addresses     map[netip.Addr]*bucket
+	exempt        bucket              // shared by all exempt attempts
+	firstAttempts map[digest]struct{} // users whose first attempt is running
 }
 
-// debts are what an address has spent and not got back.
-type debts struct {
+// bucket is a leaky bucket that counts the recent failures of an address.
+type bucket struct {
 	guesses, refusals float64
-	at                time.Time
-	pending           int // hashes that are being computed, each of which may become a guess
+	updated           time.Time
+	pending           int // running hashes, each of which may add a guess
 }
 
-// NewFailures returns the count of an empty start.
+// NewFailures returns a limiter with no recorded failures.
 func NewFailures() *Failures {
-	f := &Failures{tallies: newTallies(), addresses: make(map[netip.Addr]*debts), tried: make(map[digest]struct{})}
-	// Clients come again after two or three seconds, in which somebody else may present 10,000 a second.
-	f.unanswered.generation = 1 << 15
+	f := &Failures{clearText: newGuessTable(), addresses: make(map[netip.Addr]*bucket), firstAttempts: make(map[digest]struct{})}
+	// Clients retry after two or three seconds. Meanwhile an attacker may send 10,000 credentials per second.
+	f.unchecked.generation = 1 << 15
 	rand.Read(f.key[:])
 	return f
 }
 
-// Failed counts a login that was refused, and reports for how long that answer should be held back.
-func (f *Failures) Failed(ip string, now time.Time) (hold time.Duration) {
+// Failed records a refused login and returns how long to delay the response.
+func (f *Failures) Failed(ip string, now time.Time) (delay time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	d := f.of(network(ip), now)
-	d.refusals = min(d.refusals+1, refusalBurst+refusalRate*maxHold.Seconds())
-	return seconds((d.refusals - refusalBurst) / refusalRate)
+	b := f.bucket(network(ip), now)
+	b.refusals = min(b.refusals+1, refusalBurst+refusalRate*maxDelay.Seconds())
+	return seconds((b.refusals - refusalBurst) / refusalRate)
 }
 
-// Suspects reports whether an address has had so many refusals that it is likely to guess: those that wait for
-// an answer are being held back.
+// Suspects reports whether an address is likely guessing: it has so many refusals that its responses are
+// delayed.
 func (f *Failures) Suspects(ip string, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	d := f.addresses[network(ip)]
-	if d == nil {
+	b := f.addresses[network(ip)]
+	if b == nil {
 		return false
 	}
-	d.settle(now)
-	return d.refusals >= refusalBurst
+	b.leak(now)
+	return b.refusals >= refusalBurst
 }
 
-// of returns what an address owes now. The caller holds mu.
-func (f *Failures) of(at netip.Addr, now time.Time) *debts {
-	d := f.addresses[at]
-	if d == nil {
+// bucket returns the up-to-date bucket of an address and creates it if needed. The caller holds mu.
+func (f *Failures) bucket(addr netip.Addr, now time.Time) *bucket {
+	b := f.addresses[addr]
+	if b == nil {
 		if len(f.addresses) >= maxAddresses {
-			f.forget(now)
+			f.evict(now)
 		}
-		d = &debts{at: now}
-		f.addresses[at] = d
+		b = &bucket{updated: now}
+		f.addresses[addr] = b
 	}
-	d.settle(now)
-	return d
+	b.leak(now)
+	return b
 }
 
-// settle gives back what the time since the last call is worth.
-func (d *debts) settle(now time.Time) {
-	passed := max(0, now.Sub(d.at).Seconds())
-	d.guesses = max(0, d.guesses-passed*guessRate)
-	d.refusals = max(0, d.refusals-passed*refusalRate)
-	d.at = now
+// leak lowers the counts according to the time since the last call.
+func (b *bucket) leak(now time.Time) {
+	passed := max(0, now.Sub(b.updated).Seconds())
+	b.guesses = max(0, b.guesses-passed*guessRate)
+	b.refusals = max(0, b.refusals-passed*refusalRate)
+	b.updated = now
 }
 
-// forget makes room: of a few addresses, the one that owes least goes. A map is walked from a random
-// place, so this costs the same whatever its size.
-func (f *Failures) forget(now time.Time) {
-	var least netip.Addr
-	owed, looked := 0.0, 0
-	for at, d := range f.addresses {
-		d.settle(now)
-		if owes := d.guesses + d.refusals + float64(d.pending); looked == 0 || owes < owed {
-			least, owed = at, owes
+// evict samples a few addresses and removes the one with the emptiest bucket. Map iteration starts at a
+// random position, so sampling takes constant time.
+func (f *Failures) evict(now time.Time) {
+	var victim netip.Addr
+	lowest, sampled := 0.0, 0
+	for addr, b := range f.addresses {
+		b.leak(now)
+		if count := b.guesses + b.refusals + float64(b.pending); sampled == 0 || count < lowest {
+			victim, lowest = addr, count
 		}
-		if looked++; looked == 8 {
+		if sampled++; sampled == 8 {
 			break
 		}
 	}
-	delete(f.addresses, least)
+	delete(f.addresses, victim)
 }
 
-// network returns what an address counts as, see [Network]. All that cannot be read count as one.
+// network parses ip and applies [Network]. All invalid addresses share one result.
 func network(ip string) netip.Addr {
 	addr, _ := netip.ParseAddr(ip)
 	return Network(addr)
 }
 
-// Network returns what an address counts as where addresses are limited: its /64 with IPv6, of which one
-// usually has all, else itself.
+// Network returns the key for per-address limits. For IPv4 it is the address. For IPv6 it is the /64 prefix,
+// because one party usually controls the whole prefix.
 func Network(addr netip.Addr) netip.Addr {
 	addr = addr.Unmap().WithZone("")
 	if addr.Is6() {
-		prefix, _ := addr.Prefix(64) // only fails if an address is shorter
+		prefix, _ := addr.Prefix(64) // cannot fail for an IPv6 address
 		return prefix.Addr()
 	}
 	return addr

@@ -5,55 +5,53 @@ import (
 	"crypto/x509"
 )
 
-// Credentials are what a client presents when it connects. A field that the client left out is
-// empty.
+// Credentials holds the authentication data of a connecting client. Omitted fields are empty.
 type Credentials struct {
 	User     string
 	Password string
 	Token    string
-	// NKey is a public key, and Signature that of Nonce with its private one, in base64.
+	// NKey is a public key. Signature is the base64 signature of Nonce, made with the private key.
 	NKey      string
 	Signature string
-	// Nonce is what the server has given the client to sign.
+	// Nonce is the challenge that the server sent to the client.
 	Nonce string
-	// Certificate is the one that the client has proved over TLS to own, nil if there is none.
+	// Certificate is the client's verified TLS certificate, or nil.
 	Certificate *x509.Certificate
-	// ConnectionType is how the client has come, STANDARD if it is empty.
+	// ConnectionType is the type of the client's connection. Empty means STANDARD.
 	ConnectionType string
-	// Suspect reports whether so many of the same address are being refused that it is likely to guess, see
-	// [Failures.Suspects]. Then a hash takes its time, and others do not wait for it. Nobody is suspect if it is nil.
+	// Suspect reports whether the client's address is likely guessing; see [Failures.Suspects]. If so, its
+	// hash runs slowly and outside the regular queue. Nil means not suspect.
 	Suspect func() bool
 }
 
 func (c Credentials) isSuspect() bool { return c.Suspect != nil && c.Suspect() }
 
-// Empty reports whether the client has presented nothing.
+// Empty reports whether the client sent no credentials.
 func (c Credentials) Empty() bool {
 	return c.User == "" && c.Password == "" && c.Token == "" && c.NKey == "" && c.Signature == ""
 }
 
-// Identity is who a client turned out to be.
+// Identity describes an admitted client.
 type Identity struct {
-	// User is the name of the user, as it may be shown; it is empty for the holder of a token.
+	// User is the user name, which is safe to display. It is empty for a token.
 	User string
-	// Account is the name of the account the client works in; empty is the global one.
+	// Account names the client's account. Empty means the global account.
 	Account string
-	// Rules are what the client may do; nil is everything.
+	// Rules are the client's permissions. Nil allows everything.
 	Rules *Rules
-	// proof is the configured user with the secret, by which it is found again after a change.
-	proof *User
-	// connection is the kind of connection by which the client has come.
+	// configured is the user's configuration, with the secret. Renew compares it with a new configuration.
+	configured *User
+	// connection is the client's connection type.
 	connection string
-	// proven is false for a client that has presented nothing, mapped true for one that has a
-	// certificate which names the user.
+	// proven is false for a client without credentials. mapped is true if a certificate identified the user.
 	proven, mapped bool
 }
 
-// Proven reports whether credentials have shown who the client is. Those of a client that is let in as everybody is
-// make no difference.
+// Proven reports whether credentials established the identity. It is false for a client that was admitted
+// regardless of its credentials.
 func (id *Identity) Proven() bool { return id != nil && id.proven }
 
-// standardConnection is what a connection is about which nothing else is said.
+// standardConnection is the default connection type.
 const standardConnection = "STANDARD"
 
 func connectionOf(c Credentials) string { return cmp.Or(c.ConnectionType, standardConnection) }

@@ -13,66 +13,66 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// maxQueued is how many passwords may wait to be hashed for each that is being hashed. The last one
-// waits for about two seconds with the usual cost, which is as long as clients have to log in.
+// maxQueued limits the waiting passwords per running hash. At the usual bcrypt cost the last one waits about
+// two seconds, which is the login timeout.
 const maxQueued = 6
 
-// passwords compares passwords. Hashes with bcrypt cost a tenth of a second each by design, so few
-// are computed at once, and what came out is remembered: the thousands of clients that come back
-// after a restart of the network, with passwords that were right before, cost one HMAC each.
+// verifier checks passwords. A bcrypt hash takes a tenth of a second by design, so the verifier limits
+// concurrent hashes and caches their results. When thousands of clients reconnect after a network outage,
+// each costs only one HMAC.
 //
-// Somebody who does not exist takes as long as somebody with a wrong password: there is always
-// something to compare with.
-type passwords struct {
+// An unknown user takes as long as a wrong password, because the password is compared with a decoy.
+type verifier struct {
 	decoy string // a hash of the highest cost in use, empty if there is none
-	// hashing is replaced by that of the users before, see [Users.Inherit].
-	hashing atomic.Pointer[hashing]
+	// hasher is atomic because [Users.Inherit] replaces it.
+	hasher atomic.Pointer[hasher]
 }
 
-// hashing computes hashes and remembers what came out. That depends on no configuration.
-type hashing struct {
+// hasher computes hashes and caches the results. It is independent of the configuration.
+type hasher struct {
 	key   [32]byte
-	right memory
-	wrong memory
-	// under are the hashes under way.
-	under flights
-	// running has a token for each hash that is computed, queued for those and for each that waits. Suspects
-	// wait for nothing, and have one hash at a time, in suspected, so that they keep no place from others.
+	right digestCache
+	wrong digestCache
+	// inFlight tracks the running and queued hashes.
+	inFlight flightGroup
+	// These channels are semaphores. running counts the running hashes, and queued counts both running and
+	// waiting ones. Suspect attempts never wait. They share the single slot of suspected, so they cannot
+	// block other clients.
 	running, queued, suspected chan struct{}
 }
 
-// newPasswords returns what compares with the secrets, of which some may be hashes.
-func newPasswords(secrets []string) *passwords {
-	// Each takes a third of a processor, and half of all are left to the messages at any time.
+// newVerifier returns a verifier for the secrets, some of which may be hashes.
+func newVerifier(secrets []string) *verifier {
+	// Each hash takes a third of a CPU, so half of the CPUs always remain for messages.
 	slots := max(1, runtime.GOMAXPROCS(0)*3/2)
-	h := &hashing{
+	h := &hasher{
 		running: make(chan struct{}, slots),
 		queued:  make(chan struct{}, slots*(1+maxQueued)),
 
 		suspected: make(chan struct{}, 1),
 	}
 	rand.Read(h.key[:])
-	p := new(passwords)
-	p.hashing.Store(h)
-	most := 0
+	v := new(verifier)
+	v.hasher.Store(h)
+	maxCost := 0
 	for _, s := range secrets {
-		if cost, err := bcrypt.Cost([]byte(s)); err == nil && cost > most && IsHash(s) {
-			// It needs no password that anybody knows: the outcome is ignored.
-			most, p.decoy = cost, s
+		if cost, err := bcrypt.Cost([]byte(s)); err == nil && cost > maxCost && IsHash(s) {
+			// Any hash works as the decoy, because a match with it is ignored.
+			maxCost, v.decoy = cost, s
 		}
 	}
-	return p
+	return v
 }
 
-// verify compares the configured secret of the user that a client names, nil if there is none, with
-// the one presented, perhaps by a suspect.
-func (p *passwords) verify(name string, secret *string, presented string, suspect func() bool) error {
-	h := p.hashing.Load()
+// verify compares the presented password with the secret of the named user. secret is nil for an unknown
+// user.
+func (v *verifier) verify(name string, secret *string, presented string, suspect func() bool) error {
+	h := v.hasher.Load()
 	if secret != nil && !IsHash(*secret) && equal(*secret, presented) {
-		h.right.add(h.id("", name, presented))
+		h.right.add(h.cacheKey("", name, presented))
 		return nil
 	}
-	against := p.decoy
+	against := v.decoy
 	if secret != nil && IsHash(*secret) {
 		against = *secret
 	}
@@ -80,45 +80,45 @@ func (p *passwords) verify(name string, secret *string, presented string, suspec
 		if secret == nil {
 			equal(presented, presented)
 		}
-		h.wrong.add(h.id("", name, presented))
+		h.wrong.add(h.cacheKey("", name, presented))
 		return ErrDenied
 	}
 	match, err := h.compare(against, name, presented, suspect)
 	if err != nil {
 		return err
 	}
-	// If it was compared with the decoy, it was right for somebody else, if at all.
+	// A match with the decoy only means that the password belongs to another user.
 	if !match || secret == nil || against != *secret {
 		return ErrDenied
 	}
 	return nil
 }
 
-// compare computes the hash of a password, unless it is known how that ends.
-func (h *hashing) compare(hash, name, presented string, suspect func() bool) (bool, error) {
-	id := h.id(hash, name, presented)
-	if match, known := h.recall(id); known {
+// compare reports whether presented matches hash. It uses a cached result if there is one.
+func (h *hasher) compare(hash, name, presented string, suspect func() bool) (bool, error) {
+	id := h.cacheKey(hash, name, presented)
+	if match, known := h.cached(id); known {
 		return match, nil
 	}
-	end := h.under.begin(id)
+	end := h.inFlight.begin(id)
 	if end == nil {
-		match, known := h.recall(id)
+		match, known := h.cached(id)
 		if !known {
-			return false, errQueue // as the other one was told
+			return false, errQueueFull // the attempt that this one waited for was rejected
 		}
 		return match, nil
 	}
 	defer end()
-	// Another client may have presented the same just before.
-	if match, known := h.recall(id); known {
+	// Another goroutine may have just finished the same hash.
+	if match, known := h.cached(id); known {
 		return match, nil
 	}
-	piece, leave, err := h.turn(suspect)
+	batch, release, err := h.acquire(suspect)
 	if err != nil {
 		return false, err
 	}
-	defer leave()
-	match := isHashOf(hash, presented, piece)
+	defer release()
+	match := isHashOf(hash, presented, batch)
 	if match {
 		h.right.add(id)
 	} else {
@@ -127,32 +127,33 @@ func (h *hashing) compare(hash, name, presented string, suspect func() bool) (bo
 	return match, nil
 }
 
-// turn waits until a hash may be computed, and returns in which pieces. leave has to be called after it.
-func (h *hashing) turn(suspect func() bool) (piece int, leave func(), err error) {
+// acquire waits for a hash slot and returns the number of rounds per batch. The caller must call release
+// afterwards.
+func (h *hasher) acquire(suspect func() bool) (batch int, release func(), err error) {
 	if !suspect() {
 		select {
 		case h.queued <- struct{}{}:
 		default:
-			return 0, nil, errQueue
+			return 0, nil, errQueueFull
 		}
 		h.running <- struct{}{}
-		leave = func() { <-h.running; <-h.queued }
-		if !suspect() { // still, after it has waited
-			return hashPiece, leave, nil
+		release = func() { <-h.running; <-h.queued }
+		if !suspect() { // the address may have become suspect during the wait
+			return hashBatch, release, nil
 		}
-		leave()
+		release()
 	}
 	select {
 	case h.suspected <- struct{}{}:
-		return suspectPiece, func() { <-h.suspected }, nil
+		return suspectBatch, func() { <-h.suspected }, nil
 	default:
-		return 0, nil, errQueue
+		return 0, nil, errQueueFull
 	}
 }
 
-// cost returns what verify would cost.
-func (p *passwords) cost(name string, secret *string, presented string) Cost {
-	against, cost := p.decoy, Hash
+// cost returns the cost of calling verify with these arguments.
+func (v *verifier) cost(name string, secret *string, presented string) Cost {
+	against, cost := v.decoy, Hash
 	switch {
 	case secret != nil && IsHash(*secret):
 		against = *secret
@@ -161,30 +162,31 @@ func (p *passwords) cost(name string, secret *string, presented string) Cost {
 	case against == "", secret != nil && equal(*secret, presented):
 		against, cost = "", Guess
 	}
-	h := p.hashing.Load()
-	id := h.id(against, name, presented)
-	if h.under.has(id) {
+	h := v.hasher.Load()
+	id := h.cacheKey(against, name, presented)
+	if h.inFlight.has(id) {
 		return Free
 	}
-	if _, known := h.recall(id); known {
+	if _, known := h.cached(id); known {
 		return Free
 	}
 	return cost
 }
 
-// id returns under what an outcome is remembered, where hash is empty for a password that is compared in clear.
-// Without the key, which never leaves the process, no password can be guessed from it. The name belongs to it: else,
-// of two names with one password, the second would be answered at once if neither exists, which tells who does.
-func (h *hashing) id(hash, name, presented string) digest {
+// cacheKey returns the key for a cached result. hash is empty for a clear-text comparison. The digest reveals
+// no password without the HMAC key, which never leaves the process. It includes the name. Otherwise two
+// unknown names with one password would share a result, and the fast second response would reveal which users
+// exist.
+func (h *hasher) cacheKey(hash, name, presented string) digest {
 	mac := hmac.New(sha256.New, h.key[:])
-	mac.Write([]byte(hash)) // has a fixed length, or none
+	mac.Write([]byte(hash)) // empty or of fixed length
 	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(len(name))))
 	mac.Write([]byte(name))
 	mac.Write([]byte(presented))
 	return digest(mac.Sum(nil))
 }
 
-func (h *hashing) recall(id digest) (match, known bool) {
+func (h *hasher) cached(id digest) (match, known bool) {
 	if h.right.has(id) {
 		return true, true
 	}
@@ -197,9 +199,9 @@ func equal(a, b string) bool {
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
 
-// IsHash reports whether a configured secret is a bcrypt hash. The variants are taken for the same: 2a is the historic one, 2b
-// the current one, 2y what PHP and Apache's htpasswd write, 2x what PHP called the hashes of an old fault with letters beyond
-// ASCII. Whoever has such a hash must not be able to log in with the hash itself.
+// IsHash reports whether a configured secret is a bcrypt hash. It treats all variants alike: 2a is the
+// original, 2b is current, 2y comes from PHP and Apache's htpasswd, and 2x marks hashes from an old PHP bug
+// with non-ASCII characters. An unrecognized variant would let a client log in with the hash itself.
 func IsHash(secret string) bool {
 	return len(secret) > 3 && secret[:2] == "$2" && strings.IndexByte("abxy", secret[2]) >= 0 && secret[3] == '$'
 }

@@ -6,35 +6,36 @@ import (
 	"strings"
 )
 
-// Tokens with a meaning in subjects that are patterns.
+// Wildcard tokens.
 const (
 	anyToken = "*"
 	anyTail  = ">"
 )
 
-// patterns is a set of subjects with wildcards, each for everybody or for some queue groups only. A
-// lookup costs what the tokens of the subject cost, not what the set holds: it is a tree of tokens.
+// patterns is a set of subjects with wildcards. Each applies to all subscriptions or only to some queue
+// groups. The set is a trie of tokens, so the cost of a lookup depends on the subject and not on the size of
+// the set.
 type patterns struct {
 	root level
-	// longest is the number of tokens that the longest entry has.
+	// longest is the number of tokens in the longest entry.
 	longest int
 }
 
-// level is what may follow the tokens that lead to it.
+// level is a node of the trie.
 type level struct {
 	literal map[string]*level
 	any     *level
-	// here are the entries that end here, tail those that end with ">" here.
+	// here is the entry that ends at this level. tail is the entry that continues with ">".
 	here, tail *entry
 }
 
-// entry says for whom a pattern is in the set.
+// entry records whether a pattern was listed without a queue group, and the groups it was listed with.
 type entry struct {
 	plain  bool
 	groups []string
 }
 
-// newPatterns returns the set of the subjects, which are valid.
+// newPatterns builds a set from subjects, which must be valid.
 func newPatterns(subjects []string) *patterns {
 	p := &patterns{}
 	for _, s := range subjects {
@@ -78,15 +79,15 @@ func newPatterns(subjects []string) *patterns {
 	return p
 }
 
-// found is what the entries say that match a subject.
-type found struct {
-	// plain: an entry is for everybody.
+// matchResult summarizes the entries that match a subject.
+type matchResult struct {
+	// plain is set if an entry has no queue group.
 	plain bool
-	// group: an entry is for the queue group in question; otherGroup: for another one.
+	// group is set if an entry covers the given queue group, and otherGroup if one names a different group.
 	group, otherGroup bool
 }
 
-func (f *found) add(e *entry, queue string) {
+func (f *matchResult) add(e *entry, queue string) {
 	if e == nil {
 		return
 	}
@@ -103,15 +104,15 @@ func (f *found) add(e *entry, queue string) {
 	}
 }
 
-// match looks for the entries that match the tokens. A wildcard among these is a token like others,
-// which only a wildcard in the set matches; so it stands for a token of which nothing is known.
-func (p *patterns) match(tokens []string, queue string) found {
-	var f found
+// match finds the entries that match tokens. A wildcard in tokens matches only a wildcard in the set, so it
+// stands for an unknown token.
+func (p *patterns) match(tokens []string, queue string) matchResult {
+	var f matchResult
 	p.root.match(tokens, queue, &f)
 	return f
 }
 
-func (l *level) match(tokens []string, queue string, f *found) {
+func (l *level) match(tokens []string, queue string, f *matchResult) {
 	for {
 		if len(tokens) == 0 {
 			f.add(l.here, queue)
@@ -134,18 +135,18 @@ func (l *level) match(tokens []string, queue string, f *found) {
 	}
 }
 
-// overlaps reports whether there is a subject that the pattern and an entry for the group match.
+// overlaps reports whether some subject matches both pattern and an entry that applies to queue.
 func (l *level) overlaps(pattern []string, queue string) bool {
 	if len(pattern) == 0 {
-		return l.here.concerns(queue)
+		return l.here.appliesTo(queue)
 	}
-	if l.tail.concerns(queue) {
+	if l.tail.appliesTo(queue) {
 		return true
 	}
 	token, rest := pattern[0], pattern[1:]
 	switch token {
 	case anyTail:
-		return l.any.reaches(queue) || anyLevel(l.literal, func(n *level) bool { return n.reaches(queue) })
+		return l.any.hasEntry(queue) || anyLevel(l.literal, func(n *level) bool { return n.hasEntry(queue) })
 	case anyToken:
 		return l.any != nil && l.any.overlaps(rest, queue) ||
 			anyLevel(l.literal, func(n *level) bool { return n.overlaps(rest, queue) })
@@ -154,10 +155,10 @@ func (l *level) overlaps(pattern []string, queue string) bool {
 	return next != nil && next.overlaps(rest, queue) || l.any != nil && l.any.overlaps(rest, queue)
 }
 
-// reaches reports whether an entry for the group ends at the level or below it.
-func (l *level) reaches(queue string) bool {
-	return l != nil && (l.here.concerns(queue) || l.tail.concerns(queue) || l.any.reaches(queue) ||
-		anyLevel(l.literal, func(n *level) bool { return n.reaches(queue) }))
+// hasEntry reports whether an entry that applies to queue ends at or below l.
+func (l *level) hasEntry(queue string) bool {
+	return l != nil && (l.here.appliesTo(queue) || l.tail.appliesTo(queue) || l.any.hasEntry(queue) ||
+		anyLevel(l.literal, func(n *level) bool { return n.hasEntry(queue) }))
 }
 
 func anyLevel(levels map[string]*level, ok func(*level) bool) bool {
@@ -169,14 +170,14 @@ func anyLevel(levels map[string]*level, ok func(*level) bool) bool {
 	return false
 }
 
-// concerns reports whether a subscription with the queue, which may be none, is meant by the entry.
-func (e *entry) concerns(queue string) bool {
+// appliesTo reports whether e applies to a subscription in the given queue group, which may be empty.
+func (e *entry) appliesTo(queue string) bool {
 	return e != nil && (e.plain || queue != "" &&
 		slices.ContainsFunc(e.groups, func(g string) bool { return groupCovers(g, queue) }))
 }
 
-// groupCovers reports whether a rule about the queue groups of a name is about a group. Both may have
-// wildcards: the name "v1.*" of a group is a name like others, but a rule "v1.*" is about it as well.
+// groupCovers reports whether the group pattern of a rule matches a queue group. Both may contain wildcards.
+// A group named "v1.*" is an ordinary group, and the rule "v1.*" covers it too.
 func groupCovers(rule, queue string) bool {
 	if rule == queue {
 		return true
@@ -207,14 +208,13 @@ func splitRule(rule string) (subject, queue string) {
 	return rule[:i], strings.Trim(rule[i:], " \t")
 }
 
-// checkRules returns what is wrong with a list of subjects, of which each may name a queue if queues
-// is set.
+// checkRules returns an error for the first invalid rule. If queues is set, rules may name a queue group.
 func checkRules(rules []string, queues bool) error {
 	for _, rule := range rules {
 		subject, queue := splitRule(rule)
 		switch {
 		case !validPattern(subject), !queues && subject != rule:
-			return fmt.Errorf("%q is not a subject: it needs tokens that are not empty between dots, without blanks, "+
+			return fmt.Errorf("%q is not a subject: it needs non-empty tokens separated by dots, no spaces, "+
 				"and \">\" at its end only", rule)
 		case subject != rule && !validPattern(queue):
 			return fmt.Errorf("%q does not name a queue group after the subject %q", rule, subject)

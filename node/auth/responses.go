@@ -5,29 +5,29 @@ import (
 	"time"
 )
 
-// Limits of what is remembered of the requests of one client. More of them unanswered at once is
-// seldom intended, and the reference, which forgets none before its time, lets a client that never
-// answers fill its memory.
+// Limits on the reply subjects tracked per client. More unanswered requests than this are rarely intended.
+// nats-server keeps all of them until they expire, so a client that never responds can fill its memory.
 const (
 	maxResponseBytes = 16 << 20
-	// responseOverhead is about what an entry needs beside its subject.
+	// responseOverhead is the approximate size of an entry without its subject.
 	responseOverhead = 128
 )
 
-// Responses are the subjects to which a client may publish for a while, since it was asked to answer
-// there. It is safe for concurrent use.
+// Responses tracks the reply subjects of the requests that a client has received. The client may publish to
+// them for a limited time. It is safe for concurrent use.
 type Responses struct {
 	rule ResponseRule
 
-	// mu guards what follows.
+	// mu guards the fields below.
 	mu   sync.Mutex
 	open map[string]*response
-	// order has the responses as they came, and so as they expire. Some are not open any more.
+	// order holds the entries in order of arrival, which is also the order of expiry. Some are no longer
+	// open.
 	order []*response
-	bytes int // of those in order
+	bytes int // total size of the entries in order
 }
 
-// response is a subject with the answers that may still go there.
+// response is a reply subject with the number of responses that are still allowed.
 type response struct {
 	subject string
 	left    int
@@ -39,8 +39,8 @@ func NewResponses(rule ResponseRule) *Responses {
 	return &Responses{rule: rule, open: make(map[string]*response)}
 }
 
-// Track allows answers to a request that is delivered with the reply subject. A second request with
-// the same one may be answered as often as the first.
+// Track allows responses to the reply subject of a delivered request. A second request with the same reply
+// subject adds to the allowance.
 func (r *Responses) Track(reply string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,7 +54,7 @@ func (r *Responses) Track(reply string, now time.Time) {
 	r.prune(now)
 }
 
-// Use reports whether an answer may be published to the subject, and counts it.
+// Use consumes one response to subject and reports whether it is allowed.
 func (r *Responses) Use(subject string, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -74,7 +74,7 @@ func (r *Responses) Use(subject string, now time.Time) bool {
 	return true
 }
 
-// prune forgets responses from the oldest on: those that are not open, and those that do not fit.
+// prune removes the oldest entries while they are closed, expired or over the size limit.
 func (r *Responses) prune(now time.Time) {
 	for len(r.order) > 0 {
 		p := r.order[0]
@@ -88,7 +88,7 @@ func (r *Responses) prune(now time.Time) {
 		r.order = r.order[1:]
 		r.bytes -= p.size()
 	}
-	// One that stays open for long must not hold back thousands that were answered after it.
+	// Compact the list, so that one long-lived entry does not retain thousands of closed entries behind it.
 	if len(r.order) < 2*len(r.open)+64 {
 		return
 	}

@@ -12,16 +12,17 @@ const (
 	defaultResponseExpiry = 2 * time.Minute
 )
 
-// Rules are [Permissions] made ready to be asked. They never change.
+// Rules is the compiled form of [Permissions]. It is immutable.
 //
-// A subject with an empty token is matched by no list, as it is by no subscription.
+// A subject with an empty token matches no list, just as it matches no subscription.
 type Rules struct {
 	publish, subscribe access
 	responses          *ResponseRule
 	permissions        *Permissions
 }
 
-// Permissions returns what the rules were made of, with the defaults of responses. It must not be changed.
+// Permissions returns the source of the rules, with response defaults filled in. The caller must not modify
+// it.
 func (r *Rules) Permissions() *Permissions { return r.permissions }
 
 // access is an allow list, nil if everything is allowed, and a deny list, nil if nothing is denied.
@@ -40,7 +41,7 @@ func NewRules(p *Permissions) *Rules {
 		permissions := *p
 		permissions.Responses = &rule
 		r.permissions = &permissions
-		// To allow responses says that the rest is not allowed, unless it is listed.
+		// A response rule implies that all other subjects are denied unless they are listed.
 		if r.publish.allow == nil {
 			r.publish.allow = newPatterns(nil)
 		}
@@ -73,7 +74,7 @@ func newAccess(s SubjectRules) access {
 	return a
 }
 
-// tokenBuffer is the room for the tokens of a usual subject, so that splitting it needs no memory.
+// tokenBuffer holds the tokens of a typical subject, so that splitting does not allocate.
 type tokenBuffer [24]string
 
 // split returns the tokens of a subject, or none if one of them is empty.
@@ -92,8 +93,8 @@ func (b *tokenBuffer) split(subject string) []string {
 	}
 }
 
-// MayPublish reports whether a message may be published to the subject. A wildcard in it is a token
-// like others, since nothing else is it for a publisher.
+// MayPublish reports whether a message may be published to the subject. Wildcards in a published subject are
+// ordinary tokens.
 func (r *Rules) MayPublish(subject string) bool {
 	if r.publish == (access{}) {
 		return true
@@ -109,12 +110,12 @@ func (r *Rules) MayPublish(subject string) bool {
 	return r.publish.deny == nil || !r.publish.deny.match(tokens, "").plain
 }
 
-// MaySubscribe reports whether a subscription to the subject, in the queue group unless that is
-// empty, is allowed. Every subject that it would receive has to be allowed. What is denied of it
-// [Rules.Filter] keeps away, unless it is denied altogether.
+// MaySubscribe reports whether a subscription is allowed. queue may be empty. The allow list must cover every
+// subject that the subscription matches. A fully denied subscription is refused; a partly denied one needs
+// [Rules.Filter].
 //
-// If the subject has rules about queue groups in the allow list, these decide for groups, and the
-// rules without a group do not. A rule for everybody in the deny list is one for groups as well.
+// If the allow list has queue rules for the subject, only those rules apply to queue subscriptions. A deny
+// rule without a queue group applies to queue subscriptions too.
 func (r *Rules) MaySubscribe(subject, queue string) bool {
 	if r.subscribe == (access{}) {
 		return true
@@ -124,8 +125,8 @@ func (r *Rules) MaySubscribe(subject, queue string) bool {
 	if tokens == nil {
 		return r.subscribe.allow == nil
 	}
-	// A deny of "a.*" refuses "a.>" as well, although that would get "a.b.c": it is what nats-server
-	// does, which takes ">" for a token here, and errs on the safe side.
+	// Denying "a.*" also refuses "a.>", although that would receive "a.b.c". nats-server does the same,
+	// because it treats ">" as one token here. This errs on the safe side.
 	if d := r.subscribe.deny; d != nil {
 		if f := d.match(tokens, queue); f.plain || f.group {
 			return false
@@ -134,11 +135,11 @@ func (r *Rules) MaySubscribe(subject, queue string) bool {
 	return r.subscribe.allow == nil || r.subscribe.allow.allows(tokens, queue)
 }
 
-// allows reports whether the entries together match each subject that the pattern does.
+// allows reports whether the entries together cover every subject that pattern matches.
 func (p *patterns) allows(pattern []string, queue string) bool {
-	// As long as its length is known, a pattern is within the set if the subject is that has unknown
-	// tokens in place of wildcards. A pattern with ">" has all lengths, but beyond the longest entry
-	// only those with ">" match, and they go on to match.
+	// A pattern of fixed length is covered if it matches with its wildcards treated as unknown tokens. A
+	// pattern with ">" needs that check at every length. One token more than the longest entry is enough:
+	// only entries with ">" match there, and they match all longer subjects too.
 	last := len(pattern)
 	if pattern[last-1] == anyTail {
 		pattern[last-1] = anyToken
@@ -156,8 +157,8 @@ func (p *patterns) allows(pattern []string, queue string) bool {
 	}
 }
 
-// Filter returns what keeps denied messages away from a subscription that [Rules.MaySubscribe], or
-// nil if it needs no filter.
+// Filter returns the filter for a subscription that [Rules.MaySubscribe] allows, or nil if the subscription
+// matches no denied subject.
 func (r *Rules) Filter(subject, queue string) *Filter {
 	d := r.subscribe.deny
 	if d == nil {
@@ -174,10 +175,10 @@ func (r *Rules) Filter(subject, queue string) *Filter {
 	return &Filter{deny: d, queue: queue}
 }
 
-// Responses returns the limits of responses, without zeros, or nil if the user may not respond.
+// Responses returns the response limits with defaults filled in, or nil if there is no response rule.
 func (r *Rules) Responses() *ResponseRule { return r.responses }
 
-// Filter decides which messages a subscription with wildcards must not get. It never changes.
+// Filter blocks denied messages from a wildcard subscription. It is immutable.
 type Filter struct {
 	deny  *patterns
 	queue string

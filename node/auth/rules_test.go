@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestRules has what nats-server does in all these cases, but for those with a remark.
+// TestRules expects the behavior of nats-server, except where a comment says otherwise.
 func TestRules(t *testing.T) {
 	allow := func(s ...string) SubjectRules { return SubjectRules{Allow: s} }
 	deny := func(s ...string) SubjectRules { return SubjectRules{Deny: s} }
@@ -29,7 +29,7 @@ func TestRules(t *testing.T) {
 		{Permissions{Publish: allow("a.>")}, "pub a.*,pub a.>,pub a.b.c", "pub >,pub a.,pub a..,pub a..b,pub a"},
 		{Permissions{Publish: allow("a*")}, "pub a*", "pub ab"},
 
-		// nats-server allows "a.>" as well, for which it takes ">" for a token.
+		// nats-server also allows "a.>", because it treats ">" as one token.
 		{Permissions{Subscribe: allow("a.*")}, "sub a.*,sub a.b,sub a.b q,pub b", "sub a.>,sub *.b,sub >,sub *,sub a"},
 		{Permissions{Subscribe: allow("*.*")}, "sub *.*,sub a.*", "sub >,sub *.>"},
 		{Permissions{Subscribe: allow("a.*", "a.*.>")}, "sub a.>,sub a.b.>", "sub >"},
@@ -73,7 +73,7 @@ func TestRules(t *testing.T) {
 				list = tt.no
 			}
 			for op := range strings.SplitSeq(list, ",") {
-				if op != "" && ask(r, op) != want {
+				if op != "" && isAllowed(r, op) != want {
 					t.Errorf("%+v: %s: got %t", tt.perms, op, !want)
 				}
 			}
@@ -81,8 +81,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// ask puts a question such as "sub subject queue".
-func ask(r *Rules, op string) bool {
+// isAllowed evaluates an operation such as "sub subject queue".
+func isAllowed(r *Rules, op string) bool {
 	what, rest, _ := strings.Cut(op, " ")
 	subject, queue, _ := strings.Cut(rest, " ")
 	switch {
@@ -98,7 +98,7 @@ func TestFilter(t *testing.T) {
 	tests := []struct {
 		deny    string
 		sub     string
-		denies  string // nothing: no filter
+		denies  string // empty if no filter is expected
 		permits string
 	}{
 		{"a.*", "*.b", "a.b", "c.b"},
@@ -165,7 +165,8 @@ func TestResponseDefaults(t *testing.T) {
 	}
 }
 
-// The model: subjects are enumerated, of the tokens that occur and one that does not.
+// The model enumerates all subjects of up to modelDepth tokens. It uses the tokens of the rules and one other
+// token.
 const modelDepth = 5
 
 var universe = func() (all []string) {
@@ -215,8 +216,8 @@ func modelAny(rules []string, subject, queue string) (plain, group, other bool) 
 	return plain, group, other
 }
 
-// checkModel compares rules with the model for one pattern and queue, which has no wildcard. Patterns
-// are shorter than the longest subject of the model, which so has one that only ">" matches.
+// checkModel compares rules with the model for one pattern and one literal queue name. Patterns are shorter
+// than modelDepth, so the model has subjects that only ">" matches.
 func checkModel(t interface {
 	Helper()
 	Fatalf(string, ...any)
@@ -225,8 +226,8 @@ func checkModel(t interface {
 	r := &Rules{publish: newAccess(rules), subscribe: newAccess(rules)}
 	may := r.MaySubscribe(pattern, queue)
 	filter := r.Filter(pattern, queue)
-	// Rules about other groups refuse a group although it is allowed for everybody, but only where they
-	// cover the subscription. That is for TestRules; here they only excuse a refusal.
+	// A rule for another group overrides a rule without a group, but only if it covers the subscription.
+	// TestRules checks that. Here such a rule only makes a refusal acceptable.
 	allowed, otherAny, deniedAll, deniedAny := true, false, true, false
 	for _, s := range universe {
 		plain, group, _ := modelAny(rules.Deny, s, queue)
@@ -275,8 +276,8 @@ func TestRulesAgainstModel(t *testing.T) {
 	})
 }
 
-// FuzzRules reads lists, a pattern and a queue from a text, and compares with the model where that
-// knows the subjects.
+// FuzzRules parses rules, a pattern and a queue from its input. It compares the results with the model if the
+// model covers the subjects.
 func FuzzRules(f *testing.F) {
 	for _, seed := range []string{"a.*,a.*.>|a.b q|a.>|q", "a.>|*.b|*.*|", ">|>|>|", "a q.*,a|b|a|q.1", "||a|", "a..b|a|>.a|"} {
 		f.Add(seed)
@@ -310,15 +311,15 @@ func FuzzRules(f *testing.F) {
 		if !validPattern(pattern) || queue != "" && (!validPattern(queue) || strings.ContainsAny(queue, "*>")) {
 			return
 		}
-		if !modelled(append(slices.Concat(rules.Allow, rules.Deny), pattern)) {
+		if !isModelled(append(slices.Concat(rules.Allow, rules.Deny), pattern)) {
 			return
 		}
-		checkModel(t, normal(rules), pattern, queue)
+		checkModel(t, normalize(rules), pattern, queue)
 	})
 }
 
-// modelled reports whether the model has all subjects that matter.
-func modelled(rules []string) bool {
+// isModelled reports whether the model has all subjects that the rules distinguish.
+func isModelled(rules []string) bool {
 	return !slices.ContainsFunc(rules, func(r string) bool {
 		subject, _ := splitRule(r)
 		tokens := strings.Split(subject, ".")
@@ -328,8 +329,8 @@ func modelled(rules []string) bool {
 	})
 }
 
-// normal has one blank before each queue, as the model needs it.
-func normal(s SubjectRules) SubjectRules {
+// normalize puts exactly one space before each queue name, as the model requires.
+func normalize(s SubjectRules) SubjectRules {
 	each := func(rules []string) []string {
 		if rules == nil {
 			return nil

@@ -11,252 +11,250 @@ import (
 	"github.com/nats-io/nkeys"
 )
 
-// Users decide who may connect. They are safe for concurrent use and never change, but for what they
-// remember of passwords.
+// Users authenticates clients. It is safe for concurrent use and immutable, except for its cache of password
+// checks.
 type Users struct {
-	// sole is the only one there is, with a name or a token; otherwise there are names and keys.
-	sole    *account
-	token   bool
-	names   map[string]*account
-	keys    map[string]*account
-	nobody  *account // whom a client becomes that presents nothing
-	mapping bool     // certificates name the users
+	// single is set if the configuration has just a user or a token. Otherwise names and keys hold the users.
+	single    *userEntry
+	token     bool
+	names     map[string]*userEntry
+	keys      map[string]*userEntry
+	anonymous *userEntry // the user for clients without credentials
+	mapping   bool       // certificates identify the users
 
-	// distinguished are the users whose names may be the subject of a certificate, in their order.
-	distinguished []*account
+	// distinguished holds the users whose names are distinguished names, in configuration order.
+	distinguished []*userEntry
 
-	passwords *passwords
+	passwords *verifier
 }
 
-// account is a user with what New made of it.
-type account struct {
+// userEntry is a configured user with its compiled rules and parsed name.
+type userEntry struct {
 	user  *User
 	rules *Rules
 	name  distinguishedName
 }
 
-// comesBy reports whether the user may come by connections of a kind.
-func (a *account) comesBy(connection string) bool {
-	return len(a.user.ConnectionTypes) == 0 || slices.ContainsFunc(a.user.ConnectionTypes, func(t string) bool {
+// allowsConnection reports whether the user may use the given connection type.
+func (e *userEntry) allowsConnection(connection string) bool {
+	return len(e.user.ConnectionTypes) == 0 || slices.ContainsFunc(e.user.ConnectionTypes, func(t string) bool {
 		return strings.EqualFold(t, connection)
 	})
 }
 
-// New returns the users of a configuration, or the first thing in it that makes no sense. The
-// configuration must not be changed afterwards.
+// New returns an authenticator for c, or the first error in c. The caller must not modify c afterwards.
 func New(c Config) (*Users, error) {
 	if err := c.check(); err != nil {
 		return nil, err
 	}
 	u := &Users{
-		names:   make(map[string]*account),
-		keys:    make(map[string]*account),
+		names:   make(map[string]*userEntry),
+		keys:    make(map[string]*userEntry),
 		mapping: c.MapCertificates,
 	}
-	general := NewRules(c.Permissions)
+	defaults := NewRules(c.Permissions)
 	var secrets []string
 	if len(c.Users) == 0 {
 		u.token = c.Token != ""
-		u.sole = &account{user: &User{Name: c.User, Password: cmp.Or(c.Token, c.Password)}, rules: general}
-		secrets = append(secrets, u.sole.user.Password)
+		u.single = &userEntry{user: &User{Name: c.User, Password: cmp.Or(c.Token, c.Password)}, rules: defaults}
+		secrets = append(secrets, u.single.user.Password)
 	}
 	for i := range c.Users {
 		user := &c.Users[i]
-		a := &account{user: user, rules: general}
+		e := &userEntry{user: user, rules: defaults}
 		if user.Permissions != nil {
-			a.rules = NewRules(user.Permissions)
+			e.rules = NewRules(user.Permissions)
 		}
 		if user.NKey != "" {
-			u.keys[user.NKey] = a
+			u.keys[user.NKey] = e
 			continue
 		}
-		u.names[user.Name] = a
+		u.names[user.Name] = e
 		secrets = append(secrets, user.Password)
 		if name, ok := parseName(user.Name); ok && c.MapCertificates {
-			a.name = name
-			u.distinguished = append(u.distinguished, a)
+			e.name = name
+			u.distinguished = append(u.distinguished, e)
 		}
 	}
 	if c.NoAuthUser != "" {
-		u.nobody = cmp.Or(u.keys[c.NoAuthUser], u.names[c.NoAuthUser])
+		u.anonymous = cmp.Or(u.keys[c.NoAuthUser], u.names[c.NoAuthUser])
 	}
-	u.passwords = newPasswords(secrets)
+	u.passwords = newVerifier(secrets)
 	return u, nil
 }
 
-// Authenticate returns who has presented the credentials, or an error that is [ErrDenied], whatever
-// was wrong with them, or [ErrBusy].
+// Authenticate returns the identity for the credentials. The error is [ErrDenied] for all wrong credentials,
+// or wraps [ErrBusy].
 //
-// An nkey goes before everything else. With certificates that name the users nobody else is one, and
-// a user who has a password needs that as well.
+// An nkey takes precedence. Otherwise, with [Config.MapCertificates], only the certificate identifies the
+// user, and a user with a password must present that too.
 func (u *Users) Authenticate(c Credentials) (*Identity, error) {
 	connection := connectionOf(c)
-	if u.sole != nil {
-		return u.authenticateSole(c, connection)
+	if u.single != nil {
+		return u.authenticateSingle(c, connection)
 	}
 	c = u.relevant(c)
-	if a := u.nobody; a != nil && c.Empty() && u.lets(a) {
-		if !a.comesBy(connection) {
+	if e := u.anonymous; e != nil && c.Empty() && u.allowsAnonymous(e) {
+		if !e.allowsConnection(connection) {
 			return nil, ErrDenied
 		}
-		return u.identity(a, connection, false), nil
+		return u.identity(e, connection, false), nil
 	}
 	if c.NKey != "" {
-		a := u.keys[c.NKey]
+		e := u.keys[c.NKey]
 		switch {
-		case a == nil || !a.comesBy(connection):
+		case e == nil || !e.allowsConnection(connection):
 			return nil, ErrDenied
-		case a != u.nobody && !signed(c):
+		case e != u.anonymous && !hasValidSignature(c):
 			return nil, ErrDenied
 		}
-		return u.identity(a, connection, a != u.nobody), nil
+		return u.identity(e, connection, e != u.anonymous), nil
 	}
 	name := c.User
-	a := u.names[name]
+	e := u.names[name]
 	if u.mapping {
-		a = nil
+		e = nil
 		if c.Certificate != nil {
-			a = u.certificateUser(c.Certificate, connection)
+			e = u.certificateUser(c.Certificate, connection)
 		}
-		if a == nil {
+		if e == nil {
 			return nil, ErrDenied
 		}
-		name = a.user.Name
+		name = e.user.Name
 	}
-	if err := u.passwords.verify(name, secretOf(a), c.Password, c.isSuspect); err != nil {
+	if err := u.passwords.verify(name, secretOf(e), c.Password, c.isSuspect); err != nil {
 		return nil, err
 	}
-	if a == nil || !a.comesBy(connection) {
+	if e == nil || !e.allowsConnection(connection) {
 		return nil, ErrDenied
 	}
-	return u.identity(a, connection, true), nil
+	return u.identity(e, connection, true), nil
 }
 
-// relevant returns the credentials without what makes no difference.
+// relevant clears the fields of c that have no effect in this configuration.
 func (u *Users) relevant(c Credentials) Credentials {
 	if len(u.keys) == 0 {
 		c.NKey = ""
 	}
 	if c.NKey == "" {
-		c.Signature = "" // says nothing without the key
+		c.Signature = "" // meaningless without a key
 	}
 	return c
 }
 
-func (u *Users) authenticateSole(c Credentials, connection string) (*Identity, error) {
+func (u *Users) authenticateSingle(c Credentials, connection string) (*Identity, error) {
 	name, presented := c.User, c.Password
 	if u.token {
 		name, presented = "", c.Token
 	}
-	err := u.passwords.verify(name, &u.sole.user.Password, presented, c.isSuspect)
+	err := u.passwords.verify(name, &u.single.user.Password, presented, c.isSuspect)
 	switch {
 	case err != nil:
 		return nil, err
-	case !u.token && !equal(u.sole.user.Name, c.User):
+	case !u.token && !equal(u.single.user.Name, c.User):
 		return nil, ErrDenied
 	}
-	return u.identity(u.sole, connection, true), nil
+	return u.identity(u.single, connection, true), nil
 }
 
 // secretOf returns the password of a user, nil if there is no such user.
-func secretOf(a *account) *string {
-	if a == nil {
+func secretOf(e *userEntry) *string {
+	if e == nil {
 		return nil
 	}
-	return &a.user.Password
+	return &e.user.Password
 }
 
-// Cost returns what it costs to answer the credentials, see [Attempt]. It is nothing if the same ones were presented
-// before, or are being compared.
+// Cost returns the cost of checking the credentials; see [Attempt]. It is [Free] if the result is cached or
+// the same check is running.
 func (u *Users) Cost(c Credentials) Cost {
 	c = u.relevant(c)
 	switch {
-	case u.sole != nil && u.token:
-		return u.passwords.cost("", &u.sole.user.Password, c.Token)
-	case u.sole != nil:
-		return u.passwords.cost(c.User, &u.sole.user.Password, c.Password)
+	case u.single != nil && u.token:
+		return u.passwords.cost("", &u.single.user.Password, c.Token)
+	case u.single != nil:
+		return u.passwords.cost(c.User, &u.single.user.Password, c.Password)
 	case c.NKey != "":
 		return Free
-	case u.nobody != nil && c.Empty():
+	case u.anonymous != nil && c.Empty():
 		return Free
 	case u.mapping && c.Certificate == nil:
 		return Free
 	case u.mapping:
-		a := u.certificateUser(c.Certificate, connectionOf(c))
-		if a == nil {
+		e := u.certificateUser(c.Certificate, connectionOf(c))
+		if e == nil {
 			return Free
 		}
-		if u.passwords.cost(a.user.Name, &a.user.Password, c.Password) == Free {
+		if u.passwords.cost(e.user.Name, &e.user.Password, c.Password) == Free {
 			return Free
 		}
-		return Hash // or a client could pay with any name, since that of the certificate counts
+		return Hash // a per-user limit would not work, because the client can send any user name
 	}
 	return u.passwords.cost(c.User, secretOf(u.names[c.User]), c.Password)
 }
 
-// lets reports whether the user of those who present nothing may be become. Where certificates name
-// the users, a name that needs none would be a way around them.
-func (u *Users) lets(a *account) bool { return !u.mapping || a.user.NKey != "" }
+// allowsAnonymous reports whether a client without credentials may log in as the given user. With certificate
+// mapping, a named user would be a way to bypass the certificates.
+func (u *Users) allowsAnonymous(e *userEntry) bool { return !u.mapping || e.user.NKey != "" }
 
-func (u *Users) identity(a *account, connection string, proven bool) *Identity {
+func (u *Users) identity(e *userEntry, connection string, proven bool) *Identity {
 	return &Identity{
-		User:       cmp.Or(a.user.NKey, a.user.Name),
-		Account:    a.user.Account,
-		Rules:      a.rules,
-		proof:      a.user,
+		User:       cmp.Or(e.user.NKey, e.user.Name),
+		Account:    e.user.Account,
+		Rules:      e.rules,
+		configured: e.user,
 		connection: connection,
 		proven:     proven,
-		mapped:     proven && u.mapping && a.user.NKey == "",
+		mapped:     proven && u.mapping && e.user.NKey == "",
 	}
 }
 
-// Anonymous returns who a client is that has come by that type of connection and presents nothing, or nil
-// if it has to.
+// Anonymous returns the identity of a client without credentials on the given connection type, or nil if
+// credentials are required.
 func (u *Users) Anonymous(connection string) *Identity {
-	if u.nobody == nil || !u.lets(u.nobody) || !u.nobody.comesBy(connection) {
+	if u.anonymous == nil || !u.allowsAnonymous(u.anonymous) || !u.anonymous.allowsConnection(connection) {
 		return nil
 	}
-	return u.identity(u.nobody, connection, false)
+	return u.identity(u.anonymous, connection, false)
 }
 
-// Challenges reports whether there are users who sign a nonce.
+// Challenges reports whether any user authenticates by signing a nonce.
 func (u *Users) Challenges() bool { return len(u.keys) > 0 }
 
-// Renew returns the identity that a client has now which got id from an earlier configuration, or
-// nil if it has to log in again: its user or the secret is another, or works in another account.
+// Renew updates an identity from an earlier configuration. It returns nil if the client must log in again,
+// for example because its user, secret or account has changed.
 func (u *Users) Renew(id *Identity) *Identity {
-	if id == nil || id.proof == nil {
+	if id == nil || id.configured == nil {
 		return nil
 	}
-	old := id.proof
-	a := u.sole
-	if a == nil {
-		a = cmp.Or(u.keys[old.NKey], u.names[old.Name])
+	old := id.configured
+	e := u.single
+	if e == nil {
+		e = cmp.Or(u.keys[old.NKey], u.names[old.Name])
 	}
-	if a == nil || a.user.Name != old.Name || a.user.NKey != old.NKey || a.user.Account != old.Account {
+	if e == nil || e.user.Name != old.Name || e.user.NKey != old.NKey || e.user.Account != old.Account {
 		return nil
 	}
-	if !a.comesBy(id.connection) {
+	if !e.allowsConnection(id.connection) {
 		return nil
 	}
 	if !id.proven {
-		if a != u.nobody || !u.lets(a) {
+		if e != u.anonymous || !u.allowsAnonymous(e) {
 			return nil
 		}
-		return u.identity(a, id.connection, false)
+		return u.identity(e, id.connection, false)
 	}
-	if a.user.Password != old.Password || id.mapped != (u.mapping && a.user.NKey == "") {
+	if e.user.Password != old.Password || id.mapped != (u.mapping && e.user.NKey == "") {
 		return nil
 	}
-	return u.identity(a, id.connection, true)
+	return u.identity(e, id.connection, true)
 }
 
-// Inherit has the users know which passwords earlier ones have found right or wrong, so that it costs those
-// who come back no hash.
-func (u *Users) Inherit(from *Users) { u.passwords.hashing.Store(from.passwords.hashing.Load()) }
+// Inherit takes over the cached password checks of from, so that reconnecting clients need no hash.
+func (u *Users) Inherit(from *Users) { u.passwords.hasher.Store(from.passwords.hasher.Load()) }
 
-// signed reports whether the nonce was signed with the key.
-func signed(c Credentials) bool {
+// hasValidSignature reports whether the nonce was signed with the key.
+func hasValidSignature(c Credentials) bool {
 	signature, err := base64.RawURLEncoding.DecodeString(c.Signature)
 	if err != nil {
 		signature, err = base64.StdEncoding.DecodeString(c.Signature)
@@ -268,15 +266,16 @@ func signed(c Credentials) bool {
 	return err == nil && key.Verify([]byte(c.Nonce), signature) == nil
 }
 
-// ErrDenied is the answer to every wrong credential. It deliberately does not say which part was
-// wrong, so that nobody can probe for user names.
+// ErrDenied is returned for all wrong credentials. It does not say which part was wrong, so that clients
+// cannot probe for user names.
 var ErrDenied = errors.New("credentials were not accepted")
 
-// ErrBusy is the answer, with a reason, when credentials are not looked at. It says nothing about them: a client that is
-// told that they are wrong might not come back, so it is better to end the connection without a word.
-var ErrBusy = errors.New("credentials were not looked at")
+// ErrBusy is returned, wrapped with a reason, when credentials were not checked. They may be correct. The
+// caller should close the connection silently, because a client that gets an authorization error may not
+// retry.
+var ErrBusy = errors.New("credentials were not checked")
 
 var (
-	errQueue   = fmt.Errorf("%w, because too many passwords wait to be hashed", ErrBusy)
-	errGuesses = fmt.Errorf("%w, because too many wrong ones have come from that address", ErrBusy)
+	errQueueFull   = fmt.Errorf("%w, because the queue for password hashing is full", ErrBusy)
+	errRateLimited = fmt.Errorf("%w, because too many logins from that address have failed", ErrBusy)
 )

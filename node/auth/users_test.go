@@ -62,7 +62,7 @@ func TestAuthenticate(t *testing.T) {
 		name   string
 		config Config
 		creds  Credentials
-		want   string // the user, "-" for nobody
+		want   string // the user name, or "-" if denied
 	}{
 		{"right", password, Credentials{User: "bob", Password: "s3cret"}, "bob"},
 		{"wrong password", password, Credentials{User: "bob", Password: "s3cre"}, "-"},
@@ -95,7 +95,7 @@ func TestAuthenticate(t *testing.T) {
 		{"wrong kind of connection", list, Credentials{User: "web", Password: "p"}, "-"},
 		{"right kind of connection", list, Credentials{User: "web", Password: "p", ConnectionType: "WEBSOCKET"}, "web"},
 		{"standard connection", list, Credentials{User: "tcp", Password: "p"}, "tcp"},
-		{"nothing to many", list, Credentials{}, "-"},
+		{"one of many, no credentials", list, Credentials{}, "-"},
 
 		{"nkey", list, Credentials{NKey: public, Nonce: "nonce", Signature: signature}, public},
 		{"nkey in std base64", list, Credentials{NKey: public, Nonce: "nonce", Signature: sign(base64.StdEncoding)}, public},
@@ -121,7 +121,7 @@ func TestAuthenticate(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			u := mustUsers(t, tt.config)
-			for range 2 { // what was remembered must not change the answer
+			for range 2 { // the cached result must be the same
 				id, err := u.Authenticate(tt.creds)
 				switch {
 				case err == nil && id.User != tt.want:
@@ -129,10 +129,10 @@ func TestAuthenticate(t *testing.T) {
 				case err != nil && tt.want != "-":
 					t.Fatalf("got %v, want %q", err, tt.want)
 				case err != nil && !errors.Is(err, ErrDenied):
-					t.Fatalf("error %v tells the reason", err)
+					t.Fatalf("error %v reveals the reason", err)
 				}
 				if u.Cost(tt.creds) != Free {
-					t.Error("costs something again")
+					t.Error("the result is not cached")
 				}
 			}
 		})
@@ -243,7 +243,7 @@ func TestRenew(t *testing.T) {
 		})
 	}
 	if mustUsers(t, Config{Token: "t"}).Renew(&Identity{}) != nil {
-		t.Error("somebody unknown was renewed")
+		t.Error("an unknown identity was renewed")
 	}
 }
 
@@ -255,7 +255,7 @@ func TestNewRefuses(t *testing.T) {
 	subscribe := func(rule string) *Permissions { return &Permissions{Subscribe: SubjectRules{Deny: []string{rule}}} }
 	tests := []struct {
 		config Config
-		want   string // has to be in the error
+		want   string // substring of the error
 	}{
 		{Config{}, "neither a user nor a token"},
 		{Config{Password: "hush"}, "neither a user nor a token"},
@@ -268,11 +268,11 @@ func TestNewRefuses(t *testing.T) {
 		{Config{Token: hashed[:20]}, "token: looks like"},
 		{Config{Token: "$2a$99$" + hashed[7:]}, "token: looks like"},
 		{one(User{Name: "bob", Password: hashed + "hush"}), `user "bob": password`},
-		{one(User{Password: "hush"}), "number 1"},
-		{Config{Users: []User{{Name: "bob"}, {Name: "bob"}}}, `user "bob": is there twice`},
-		{Config{Users: []User{{NKey: public}, {NKey: public}}}, "is there twice"},
-		{one(User{NKey: "hush"}), "number 1"},
-		{one(User{NKey: "N" + public[1:]}), "number 1"},
+		{one(User{Password: "hush"}), "entry 1"},
+		{Config{Users: []User{{Name: "bob"}, {Name: "bob"}}}, `user "bob": is defined twice`},
+		{Config{Users: []User{{NKey: public}, {NKey: public}}}, "is defined twice"},
+		{one(User{NKey: "hush"}), "entry 1"},
+		{one(User{NKey: "N" + public[1:]}), "entry 1"},
 		{one(User{NKey: public, Name: "bob"}), "has a name"},
 		{one(User{Name: "bob", ConnectionTypes: []string{"PIGEON"}}), `user "bob": allowed connection types: "PIGEON"`},
 		{one(User{Name: "bob", Permissions: publish("a..b")}), `user "bob": permissions: publish allow: "a..b"`},

@@ -1,56 +1,53 @@
-// Package certs reads the files that TLS needs, and makes them into the settings of connections.
 package certs
 
 import "time"
 
-// Files say how connections are encrypted, as an operator configures it. It is plain data; [Load] and
-// [LoadMutual] make it into something that connections can use. The zero value of a field is its
-// default.
+// Files holds the TLS settings that an operator configures. It is plain data; [Load] and [LoadMutual] build a
+// [Source] from it. The zero value of a field is its default.
 type Files struct {
-	// CertFile and KeyFile have the certificate, with those that lead to its authority behind it, and
-	// its private key, both as PEM.
+	// CertFile holds the certificate, followed by its intermediate certificates. KeyFile holds the private
+	// key. Both are PEM files.
 	CertFile, KeyFile string
-	// Certs are several certificates in place of that one. Each client gets the first that suits it.
+	// Certs lists several certificates instead of CertFile and KeyFile. Each client gets the first one that
+	// it supports.
 	Certs []Pair
-	// CAFile has the certificates of the authorities whose word counts for the other side, as PEM; empty
-	// are those of the system.
+	// CAFile is a PEM file with the trusted certificate authorities. Empty means the system's roots.
 	CAFile string
-	// Verify has clients present a certificate.
+	// Verify requires a client certificate.
 	Verify bool
-	// VerifyAndMap does so as well, and the certificate says which user the client is, or, between nodes,
-	// that whoever has it is the user of the cluster.
+	// VerifyAndMap implies Verify and maps the certificate to a user. Between nodes, the certificate must
+	// identify the cluster user.
 	VerifyAndMap bool
-	// CheckKnownURLs has a node let others connect whose certificate is for a host name by which it is
-	// configured to reach nodes of the cluster.
+	// CheckKnownURLs admits a peer whose certificate matches a configured host name of the cluster.
 	CheckKnownURLs bool
-	// Insecure has a node that dials accept any certificate.
+	// Insecure disables certificate verification on outgoing connections.
 	Insecure bool
 	// MinVersion is 1.2, the default, or 1.3.
 	MinVersion string
-	// CipherSuites are the names of those that may be used up to TLS 1.2, such as
-	// TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256; none are all that are secure.
+	// CipherSuites names the allowed cipher suites for TLS 1.2, such as
+	// TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. Empty allows all secure suites.
 	CipherSuites []string
-	// CurvePreferences are the names of key exchanges that may be used, such as X25519 or CurveP256; none
-	// are the usual ones.
+	// CurvePreferences names the allowed key exchanges, such as X25519 or CurveP256. Empty means the
+	// defaults.
 	CurvePreferences []string
-	// PinnedCerts are the SHA-256 hashes, in hex, of the public keys (DER of SubjectPublicKeyInfo) that
-	// the other side may have; none are all.
+	// PinnedCerts lists the allowed public keys of the other side, as hexadecimal SHA-256 hashes of the
+	// DER-encoded SubjectPublicKeyInfo. Empty allows all keys.
 	PinnedCerts []string
-	// Timeout bounds a handshake; 0 is the default of the node.
+	// Timeout limits the handshake. 0 means the node's default.
 	Timeout time.Duration
-	// HandshakeFirst has the handshake come before anything else. With a HandshakeDelay, that is how long
-	// a client may take to begin it before it is treated like any other.
+	// HandshakeFirst performs the TLS handshake before INFO is sent. HandshakeDelay, if set, is how long the
+	// server waits for the handshake before it falls back to the usual order.
 	HandshakeFirst bool
 	HandshakeDelay time.Duration
-	// AllowPlain serves clients without TLS as well. Then there need not be a certificate: a proxy may have ended TLS, and
-	// clients that want it have to be told that it is there.
+	// AllowPlain also serves clients without TLS. The certificate is then optional: a proxy may terminate
+	// TLS, and the server must still announce TLS to clients that require it.
 	AllowPlain bool
-	// RateLimit is the number of handshakes in a second; 0 is no limit.
+	// RateLimit limits the handshakes per second. 0 means no limit.
 	RateLimit int
 }
 
-// HasCertificate reports whether a certificate is named, without which nobody can be served over TLS.
+// HasCertificate reports whether a certificate is configured. Serving TLS requires one.
 func (f *Files) HasCertificate() bool { return f.CertFile != "" || f.KeyFile != "" || len(f.Certs) > 0 }
 
-// Pair are the files of one certificate.
+// Pair names the files of a certificate and its key.
 type Pair struct{ CertFile, KeyFile string }

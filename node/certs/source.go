@@ -13,19 +13,17 @@ import (
 	"strings"
 )
 
-// Source is what was read from [Files]. It does not change; whoever wants files to be read again loads
-// them again.
+// Source is a loaded TLS configuration. It is immutable. To pick up changed files, load a new one.
 type Source struct {
 	config *tls.Config
 	pins   map[string]struct{}
 	files  Files
 }
 
-// Load reads the files for connections of clients. The error names the option, the file, and what is wrong
-// with it.
+// Load reads the files for client connections. An error names the option, the file and the problem.
 func Load(f Files) (*Source, error) {
 	if len(f.PinnedCerts) > 0 && !f.Verify && !f.VerifyAndMap {
-		return nil, errors.New("pinned_certs: nobody has to present a certificate, add verify")
+		return nil, errors.New("pinned_certs: client certificates are not required, add verify")
 	}
 	return f.load()
 }
@@ -38,10 +36,10 @@ func (f Files) load() (*Source, error) {
 	config := &tls.Config{
 		Certificates:       certificates,
 		InsecureSkipVerify: f.Insecure,
-		// Streams of messages last, so there is nothing to gain from small records at their beginning.
+		// Connections are long-lived, so small initial records bring no benefit.
 		DynamicRecordSizingDisabled: true,
 	}
-	if f.CAFile != "" { // nil are the authorities of the system
+	if f.CAFile != "" { // a nil pool means the system's roots
 		if config.ClientCAs, err = Authorities(f.CAFile); err != nil {
 			return nil, fmt.Errorf("ca_file: %w", err)
 		}
@@ -59,7 +57,7 @@ func (f Files) load() (*Source, error) {
 	if config.CurvePreferences, err = curves(f.CurvePreferences); err != nil {
 		return nil, err
 	}
-	pins, err := pinned(f.PinnedCerts)
+	pins, err := parsePins(f.PinnedCerts)
 	if err != nil {
 		return nil, err
 	}
@@ -74,14 +72,14 @@ func (f Files) load() (*Source, error) {
 	return &Source{config, pins, f}, nil
 }
 
-// LoadMutual is [Load] for connections between nodes, which are accepted as well as dialled: both sides
-// verify each other, whatever Verify says.
+// LoadMutual is like [Load] for incoming and outgoing connections between nodes. Both sides verify each
+// other, regardless of Verify.
 func LoadMutual(f Files) (*Source, error) {
 	switch {
 	case f.HandshakeFirst || f.HandshakeDelay != 0:
 		return nil, errors.New("handshake_first: routes always begin with the handshake, leave it out")
 	case f.AllowPlain:
-		return nil, errors.New("allow_non_tls: routes are encrypted all or none, leave it out")
+		return nil, errors.New("allow_non_tls: either all routes are encrypted or none, leave it out")
 	case f.RateLimit != 0:
 		return nil, errors.New("connection_rate_limit: it is for clients only, leave it out")
 	}
@@ -90,7 +88,7 @@ func LoadMutual(f Files) (*Source, error) {
 		return nil, err
 	}
 	for _, c := range s.config.Certificates {
-		if err := servesBothSides(c.Leaf); err != nil {
+		if err := checkMutualUsage(c.Leaf); err != nil {
 			return nil, err
 		}
 	}
@@ -98,13 +96,14 @@ func LoadMutual(f Files) (*Source, error) {
 	return s, nil
 }
 
-// Config returns the settings of a connection. They must not be changed, only cloned.
+// Config returns the TLS configuration. The caller must clone it before modifying it.
 func (s *Source) Config() *tls.Config { return s.config }
 
-// Pins returns [Files.PinnedCerts] in lower case, nil if there are none. They must not be changed.
+// Pins returns [Files.PinnedCerts] in lower case, or nil if there are none. The caller must not modify the
+// map.
 func (s *Source) Pins() map[string]struct{} { return s.pins }
 
-// Files returns what was loaded.
+// Files returns the settings that s was loaded from.
 func (s *Source) Files() Files { return s.files }
 
 // certificates reads all certificates with their keys.
@@ -112,13 +111,13 @@ func (f *Files) certificates() ([]tls.Certificate, error) {
 	pairs := f.Certs
 	switch one := f.CertFile != "" || f.KeyFile != ""; {
 	case one && len(pairs) > 0:
-		return nil, errors.New("cert_file: it cannot be there together with certs, take one of them")
+		return nil, errors.New("cert_file: cannot be combined with certs, use only one of them")
 	case !f.HasCertificate() && f.AllowPlain && f.HandshakeFirst:
 		return nil, errors.New("handshake_first: without a certificate there is no handshake, add one or leave this out")
 	case !f.HasCertificate() && f.AllowPlain:
 		return nil, nil
 	case !f.HasCertificate():
-		return nil, errors.New("cert_file: it is missing, and without a certificate nothing can be encrypted")
+		return nil, errors.New("cert_file: it is missing, and TLS needs a certificate")
 	case one:
 		pairs = []Pair{{f.CertFile, f.KeyFile}}
 	}
@@ -136,9 +135,9 @@ func (p *Pair) load() (tls.Certificate, error) {
 	none := tls.Certificate{}
 	switch {
 	case p.CertFile == "":
-		return none, fmt.Errorf("cert_file: it is missing, which certificate belongs to the key in %s?", p.KeyFile)
+		return none, fmt.Errorf("cert_file: it is missing for the key in %s", p.KeyFile)
 	case p.KeyFile == "":
-		return none, fmt.Errorf("key_file: it is missing, where is the private key of the certificate in %s?", p.CertFile)
+		return none, fmt.Errorf("key_file: it is missing for the certificate in %s", p.CertFile)
 	}
 	cert, err := os.ReadFile(p.CertFile)
 	if err != nil {
@@ -163,7 +162,7 @@ func (p *Pair) load() (tls.Certificate, error) {
 	return pair, nil
 }
 
-// hasBlock reports whether there is a block of PEM whose type is wanted.
+// hasBlock reports whether text has a PEM block whose type satisfies wanted.
 func hasBlock(text []byte, wanted func(blockType string) bool) bool {
 	for {
 		var block *pem.Block
@@ -176,7 +175,7 @@ func hasBlock(text []byte, wanted func(blockType string) bool) bool {
 	}
 }
 
-// Authorities reads the certificates of authorities from a file.
+// Authorities reads CA certificates from a PEM file.
 func Authorities(file string) (*x509.CertPool, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -189,8 +188,8 @@ func Authorities(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// servesBothSides returns why a certificate is not good for a side that accepts as well as dials.
-func servesBothSides(leaf *x509.Certificate) error {
+// checkMutualUsage returns an error unless leaf is valid for both server and client authentication.
+func checkMutualUsage(leaf *x509.Certificate) error {
 	usages := leaf.ExtKeyUsage
 	if len(usages) == 0 && len(leaf.UnknownExtKeyUsage) == 0 || slices.Contains(usages, x509.ExtKeyUsageAny) {
 		return nil
@@ -227,14 +226,14 @@ func cipherSuites(names []string) ([]uint16, error) {
 		case slices.ContainsFunc(tls.InsecureCipherSuites(), func(s *tls.CipherSuite) bool { return s.Name == name }):
 			return nil, fmt.Errorf("cipher_suites: %s is not secure, leave it out", name)
 		default:
-			return nil, fmt.Errorf("cipher_suites: %q is unknown, names are such as %s", name, tls.CipherSuites()[0].Name)
+			return nil, fmt.Errorf("cipher_suites: %q is unknown, use a name such as %s", name, tls.CipherSuites()[0].Name)
 		}
 	}
 	return ids, nil
 }
 
-// exchanges are the key exchanges that can be configured.
-var exchanges = []struct {
+// keyExchanges lists the configurable key exchanges.
+var keyExchanges = []struct {
 	name string
 	id   tls.CurveID
 }{
@@ -251,7 +250,7 @@ func curves(names []string) ([]tls.CurveID, error) {
 	var ids []tls.CurveID
 next:
 	for _, name := range names {
-		for _, e := range exchanges {
+		for _, e := range keyExchanges {
 			if e.name == name {
 				ids = append(ids, e.id)
 				continue next
@@ -263,7 +262,7 @@ next:
 	return ids, nil
 }
 
-func pinned(hashes []string) (map[string]struct{}, error) {
+func parsePins(hashes []string) (map[string]struct{}, error) {
 	if len(hashes) == 0 {
 		return nil, nil
 	}

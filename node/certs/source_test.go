@@ -12,7 +12,7 @@ import (
 	"shoal/node/certs/certtest"
 )
 
-// issue returns an authority and a certificate for both sides.
+// issue returns a CA and a certificate for both server and client authentication.
 func issue(t *testing.T) (*certtest.Authority, certtest.Certificate) {
 	t.Helper()
 	a, err := certtest.New(t.TempDir())
@@ -105,7 +105,7 @@ func TestLoadErrors(t *testing.T) {
 			[]string{"cipher_suites", "not secure"}},
 		"curve":           {func(f *certs.Files) { f.CurvePreferences = []string{"P-256"} }, false, []string{"curve_preferences", "P-256"}},
 		"pin":             {func(f *certs.Files) { f.Verify, f.PinnedCerts = true, []string{"abc"} }, false, []string{"pinned_certs", "abc"}},
-		"pin of nobody":   {func(f *certs.Files) { f.PinnedCerts = []string{c.Pin} }, false, []string{"pinned_certs", "verify"}},
+		"unverified pin":  {func(f *certs.Files) { f.PinnedCerts = []string{c.Pin} }, false, []string{"pinned_certs", "verify"}},
 		"timeout":         {func(f *certs.Files) { f.Timeout = -1 }, false, []string{"timeout"}},
 		"delay":           {func(f *certs.Files) { f.HandshakeDelay = -1 }, false, []string{"handshake_first"}},
 		"rate":            {func(f *certs.Files) { f.RateLimit = -1 }, false, []string{"connection_rate_limit"}},

@@ -376,7 +376,7 @@ func TestErrors(t *testing.T) {
 			`1:64: authorization.users.permissions.publish: is an empty list; leave it out to allow everything, or deny ">" to allow nothing`},
 		{"authorization { users: [ {user: u, password: p, permissions: { publish: \"a..b\" }} ] }", `user "u": permissions: publish allow`},
 		{"authorization { users: [ {user: u, password: p}], token: s3cret }", "a token and a list of users"},
-		{"no_auth_user: x", `1:1: no_auth_user: "x" has to be one of a list of users, but there is none`},
+		{"no_auth_user: x", `1:1: no_auth_user: "x" must be in the list of users, but no list is configured`},
 		{"authorization { users: [ {user: u, password: p} ] }\nno_auth_user: x", `2:1: no_auth_user: there is no user "x"`},
 		{"authorization { users: [ {user: alice, password: p} ] }\nno_auth_user: alic", `2:1: no_auth_user: there is no user "alic", did you mean alice?`},
 		{"websocket { port: 1, no_auth_user: alic }\nauthorization { users: [ {user: alice, password: p} ] }", `there is no user "alic", did you mean alice?`},

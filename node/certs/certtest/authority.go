@@ -1,4 +1,3 @@
-// Package certtest makes certificates for tests.
 package certtest
 
 import (
@@ -19,17 +18,17 @@ import (
 
 // Authority issues certificates, and keeps them as files in one directory.
 type Authority struct {
-	// CAFile is the file with the certificate of the authority.
+	// CAFile is the path of the CA certificate.
 	CAFile string
 	dir    string
 	cert   *x509.Certificate
 	key    *ecdsa.PrivateKey
 }
 
-// Certificate says where a certificate is.
+// Certificate names the files of an issued certificate.
 type Certificate struct {
 	CertFile, KeyFile string
-	// Pin is the hash of its public key, as it is pinned.
+	// Pin is the hash of the public key, in the format of pinned_certs.
 	Pin string
 }
 
@@ -56,8 +55,8 @@ func New(dir string) (*Authority, error) {
 	return a, write(a.CAFile, "CERTIFICATE", der)
 }
 
-// Issue makes a certificate for 127.0.0.1 and localhost, of which name is the common name and that of the
-// files. change, unless it is nil, changes the certificate before it is signed.
+// Issue creates a certificate for 127.0.0.1 and localhost. name is its common name and the base name of its
+// files. If change is not nil, Issue calls it on the template before signing.
 func (a *Authority) Issue(name string, change func(*x509.Certificate)) (Certificate, error) {
 	c := Certificate{CertFile: filepath.Join(a.dir, name+".pem"), KeyFile: filepath.Join(a.dir, name+"-key.pem")}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -94,7 +93,7 @@ func (a *Authority) Issue(name string, change func(*x509.Certificate)) (Certific
 	return c, write(c.KeyFile, "PRIVATE KEY", private)
 }
 
-// sign makes a certificate that is valid for 30 days, unless it says something else.
+// sign signs template. The validity defaults to 30 days.
 func (a *Authority) sign(template, parent *x509.Certificate, public *ecdsa.PublicKey) ([]byte, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 64))
 	if err != nil {

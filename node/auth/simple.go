@@ -1,5 +1,3 @@
-// Package auth decides who may connect, and what a client may do. It knows neither sockets nor the
-// protocol: it compares what a client presents with what the operator configured.
 package auth
 
 // Simple admits one user with a password, which may be a bcrypt hash.
@@ -19,13 +17,14 @@ func (s Simple) Authenticate(c Credentials) error {
 	return nil
 }
 
-// matches compares a configured secret, in clear or hashed, with one that is presented, perhaps by a suspect.
+// matches compares a presented secret with a configured one, which may be a hash. It hashes more slowly if
+// suspect reports true.
 func matches(configured, presented string, suspect func() bool) bool {
 	switch {
 	case IsHash(configured) && suspect():
-		return isHashOf(configured, presented, suspectPiece)
+		return isHashOf(configured, presented, suspectBatch)
 	case IsHash(configured):
-		return isHashOf(configured, presented, hashPiece)
+		return isHashOf(configured, presented, hashBatch)
 	}
 	return equal(configured, presented)
 }

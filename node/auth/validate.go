@@ -10,28 +10,28 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// connectionTypes are the kinds of connections that configurations name. Most of them nobody comes
-// by here, but a configuration may be one for other servers as well.
+// connectionTypes lists the valid connection types. shoal supports only some of them, but a configuration may
+// be shared with other servers.
 var connectionTypes = []string{
 	standardConnection, "WEBSOCKET", "LEAFNODE", "LEAFNODE_WS", "MQTT", "MQTT_WS", "IN_PROCESS",
 }
 
-// Validate returns the first thing in the configuration that makes no sense. It never names a secret.
+// Validate returns the first error in the configuration. The error never contains a secret.
 func (c Config) Validate() error { return c.check() }
 
-// check returns the first thing that makes no sense. It never names a secret.
+// check implements Validate.
 func (c *Config) check() error {
 	switch {
 	case c.Token != "" && (c.User != "" || c.Password != ""):
-		return errors.New("authorization: there is a token and a user with a password, only one of them can count")
+		return errors.New("authorization: there is a token and a user with a password, use only one of them")
 	case len(c.Users) > 0 && c.Token != "":
-		return errors.New("authorization: there is a token and a list of users, only one of them can count")
+		return errors.New("authorization: there is a token and a list of users, use only one of them")
 	case len(c.Users) > 0 && (c.User != "" || c.Password != ""):
 		return errors.New("authorization: there is a single user and a list of users, move the user into the list")
 	case len(c.Users) == 0 && c.NoAuthUser != "":
-		return fmt.Errorf("no_auth_user: %q has to be one of a list of users, but there is none", c.NoAuthUser)
+		return fmt.Errorf("no_auth_user: %q must be in the list of users, but no list is configured", c.NoAuthUser)
 	case len(c.Users) == 0 && c.Token == "" && c.User == "":
-		return errors.New("authorization: names neither a user nor a token, so nobody could connect")
+		return errors.New("authorization: names neither a user nor a token, so no client could connect")
 	}
 	if err := CheckSecret(c.Password); err != nil {
 		return fmt.Errorf("password of user %q: %w", c.User, err)
@@ -55,14 +55,14 @@ func (c *Config) checkUsers() error {
 		}
 		switch {
 		case name == "":
-			return fmt.Errorf("users: number %d has neither a name nor an nkey", i+1)
+			return fmt.Errorf("users: entry %d has neither a name nor an nkey", i+1)
 		case u.NKey != "" && !nkeys.IsValidPublicUserKey(u.NKey):
-			return fmt.Errorf("users: the nkey of number %d is not the public key of a user, which starts with U; "+
-				"the one that starts with SU is secret and belongs to the client", i+1)
+			return fmt.Errorf("users: the nkey of entry %d is not the public key of a user, which starts with U; "+
+				"the key that starts with SU is secret and belongs to the client", i+1)
 		case u.NKey != "" && (u.Name != "" || u.Password != ""):
 			return fmt.Errorf("nkey %q: has a name or a password as well, but the key is all it needs", name)
 		case known[name]:
-			return fmt.Errorf("%s %q: is there twice", kind, name)
+			return fmt.Errorf("%s %q: is defined twice", kind, name)
 		}
 		known[name] = true
 		if err := u.check(); err != nil {
@@ -81,7 +81,7 @@ func (u *User) check() error {
 	}
 	for _, t := range u.ConnectionTypes {
 		if !slices.Contains(connectionTypes, strings.ToUpper(t)) {
-			return fmt.Errorf("allowed connection types: %q is none of %s", t, strings.Join(connectionTypes, ", "))
+			return fmt.Errorf("allowed connection types: %q is not one of %s", t, strings.Join(connectionTypes, ", "))
 		}
 	}
 	if err := u.Permissions.check(); err != nil {
@@ -103,10 +103,10 @@ func (p *Permissions) check() error {
 	return nil
 }
 
-// Check returns the first rule that is not just a subject.
+// Check returns an error for the first rule that is not a valid subject without a queue group.
 func (s SubjectRules) Check() error { return s.check(false) }
 
-// check returns the first rule that makes no sense. With queues, it may name a queue group as well.
+// check returns an error for the first invalid rule. If queues is set, rules may name a queue group.
 func (s SubjectRules) check(queues bool) error {
 	if err := checkRules(s.Allow, queues); err != nil {
 		return fmt.Errorf("allow: %w", err)
@@ -117,13 +117,12 @@ func (s SubjectRules) check(queues bool) error {
 	return nil
 }
 
-// CheckSecret reports a secret that looks like a bcrypt hash but is not one: nobody could ever log in
-// with it.
+// CheckSecret returns an error if secret is a malformed bcrypt hash, which no password could match.
 func CheckSecret(secret string) error {
 	if !IsHash(secret) {
 		return nil
 	}
-	// The length of a hash is fixed, and a comparison looks at nothing beyond.
+	// A hash has a fixed length, which package bcrypt does not check.
 	if _, err := bcrypt.Cost([]byte(secret)); err != nil || len(secret) != 60 {
 		return errors.New("looks like a bcrypt hash but is damaged")
 	}

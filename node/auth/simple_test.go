@@ -43,12 +43,12 @@ func TestSimple(t *testing.T) {
 	}
 }
 
-// The variants of the prefix that other programs write are the same hash.
+// TestHashVariants checks that the bcrypt prefixes written by other programs are equivalent.
 func TestHashVariants(t *testing.T) {
 	hashed := hash(t, "s3cret")
-	nobody := func() bool { return false } // is suspect
+	notSuspect := func() bool { return false }
 	for _, prefix := range []string{"$2a$", "$2b$", "$2x$", "$2y$"} {
-		if h := prefix + strings.TrimPrefix(hashed, "$2a$"); !matches(h, "s3cret", nobody) || matches(h, h, nobody) {
+		if h := prefix + strings.TrimPrefix(hashed, "$2a$"); !matches(h, "s3cret", notSuspect) || matches(h, h, notSuspect) {
 			t.Errorf("the password does not match %s…", prefix)
 		}
 	}
