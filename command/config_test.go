@@ -75,7 +75,7 @@ func TestConfigIsTested(t *testing.T) {
 		{"accounts { A { imports: [ { stream: {account: B, subject: x} } ] } }", "FILE:1:12: account \"A\": import of \"x\""},
 		{"accounts {\n\t\"BANK x\" {}\n}", "FILE:2:3: account \"BANK x\": a name has no blanks"},
 		{"port: 4222\naccounts: [ A, PING ]", "FILE:2:1: account \"PING\": that stands for all accounts"},
-		{"authorization { user: a, password: 5 }", "FILE:1:26: authorization.password: has to be a text"},
+		{"authorization { user: a, password: 5 }", "FILE:1:26: authorization.password: must be a quoted string"},
 		{"cluster { gossip { key_file: /nowhere } }", "FILE:1:20: gossip_key: cannot read /nowhere: no such file"},
 	} {
 		path := writeConfig(t, tt.text)

@@ -117,7 +117,7 @@ func TestReload(t *testing.T) {
 		"logfile: \"/nowhere/log\"":                  path + ":1:1: log: cannot write /nowhere/log",
 		"http: 127.0.0.1:" + s.port():                path + ":1:1: http_port: " + s.port() + " is in use",
 		"admin_socket: \"/tmp/x\"":                   path + ":1:1: admin_socket: it cannot change while the server runs",
-		"authorization { password: 53735373537353 }": "authorization.password: has to be a text",
+		"authorization { password: 53735373537353 }": "authorization.password: must be a quoted string",
 	} {
 		rewrite(t, path, text)
 		status, _, stderr := runCommand("", "reload", "--node", s.port())

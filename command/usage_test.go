@@ -119,8 +119,8 @@ func TestMistakes(t *testing.T) {
 			`and in a user or password %40 for @, %2F for / and so on`},
 		{"--routes a:99999", `--routes: "a:99999": needs the port that the other server listens on, 1 to 65535`},
 		{"--routes a:-1", `--routes: "a:-1": needs the port that the other server listens on, 1 to 65535`},
-		{"--routes http://u:s3cret@a", `--routes: "http://xxxxx@a": "http" is not spoken between servers, write nats://`},
-		{"--routes nats://a/b", `--routes: "nats://a/b": goes on behind the port, write nats://host:6222`},
+		{"--routes http://u:s3cret@a", `--routes: "http://xxxxx@a": "http" is not a route scheme, write nats://`},
+		{"--routes nats://a/b", `--routes: "nats://a/b": has extra text after the port, write nats://host:6222`},
 		{"-routes nats://a, nats://u:s3cret@b", `"nats://xxxxx@b": unknown command, see shoal --help`},
 		{"--cluster=", `--cluster: "": has neither host nor port, write nats://host:6222`},
 		{"--cluster nats://u:s3/cret@a:1", `--cluster: "nats://xxxxx@a:1": is not a URL, write nats://host:6222, ` +
@@ -156,8 +156,8 @@ func TestMistakes(t *testing.T) {
 
 		{"--config=", "--config: is empty, leave it out to run without a file"},
 		{"--cluster a:1 --join a --no_gossip", "--join: there is nobody to join without gossip, leave --no_gossip out"},
-		{"--cluster a:1 --join nats://u:s3cret@a", `--join: "nats://xxxxx@a": takes no user and password, they are those of the cluster`},
-		{"--cluster a:1 --join http://a", `--join: "http://a": "http" is not spoken between servers, write nats://`},
+		{"--cluster a:1 --join nats://u:s3cret@a", `--join: "nats://xxxxx@a": takes no user and password, the cluster's credentials are used`},
+		{"--cluster a:1 --join http://a", `--join: "http://a": "http" is not a route scheme, write nats://`},
 		{"--cluster a:1 --join a:x", `--join: "a:x": is not a URL, write nats://host:6222, and in a user or password %40 for @, ` +
 			`%2F for / and so on`},
 		{"--cluster a:1 --join a:0", `--join: "a:0": needs the port that the other server listens on, 1 to 65535`},

@@ -8,9 +8,9 @@ import (
 	"shoal/node"
 )
 
-const most = math.MaxInt32
+const maxNumber = math.MaxInt32
 
-// accounts reads the accounts, by name or with what they have.
+// accounts reads the accounts, given as a list of names or as a block.
 func (b *block) accounts(s *Settings) {
 	v := b.take("accounts")
 	if v == nil {
@@ -32,18 +32,18 @@ func (b *block) accounts(s *Settings) {
 			b.addAccount(o, e.at, b.block(&e.value, "accounts."+e.key).account(s, e.key))
 		}
 	default:
-		b.wrong(v, "accounts", "a block, or a list of names")
+		b.wrongType(v, "accounts", "a block, or a list of names")
 	}
 }
 
 func (b *block) addAccount(o *node.Options, at Position, a node.AccountOptions) {
 	if a.Name == node.GlobalAccount {
-		b.errorf(at, "accounts: %q is the account of who has none, and needs no entry", a.Name)
+		b.errorf(at, "accounts: %q is the global account, and needs no entry", a.Name)
 		return
 	}
 	for _, other := range o.Accounts {
 		if other.Name == a.Name {
-			b.errorf(at, "accounts: %q is there twice", a.Name)
+			b.errorf(at, "accounts: %q is defined twice", a.Name)
 			return
 		}
 	}
@@ -67,40 +67,40 @@ func (b *block) account(s *Settings, name string) node.AccountOptions {
 		a.Mappings = b.mappingsOf(v)
 	}
 	if v := b.take("limits"); v != nil {
-		l := b.block(v, b.shownPath()+"limits")
+		l := b.block(v, b.prefix()+"limits")
 		l.limit(&a.Limits.MaxConnections, "max_connections", "max_conn")
 		l.limit(&a.Limits.MaxSubscriptions, "max_subscriptions", "max_subs")
 		l.limit(&a.Limits.MaxPayload, "max_payload", "max_pay")
-		l.needless("shoal has no leaf nodes", "max_leafnodes", "max_leafs")
+		l.noEffect("shoal has no leaf nodes", "max_leafnodes", "max_leafs")
 		l.done()
 	}
 	b.unsupported("JetStream", "jetstream")
 	if v := b.take("msg_trace", "trace_dest"); v != nil {
 		b.trace(&a, v)
 	}
-	b.needless("only JWTs have a use for it", "nkey")
+	b.noEffect("only JWTs use it", "nkey")
 	b.done()
 	return a
 }
 
-// trace reads what is told of messages that are traced by others.
+// trace reads an account's message trace destination and sampling rate.
 func (b *block) trace(a *node.AccountOptions, v *value) {
 	if _, ok := v.data.(string); ok {
 		a.TraceDest, _ = b.textOf(v, "msg_trace")
 		return
 	}
-	t := b.block(v, b.shownPath()+"msg_trace")
+	t := b.block(v, b.prefix()+"msg_trace")
 	t.text(&a.TraceDest, "dest")
 	if v := t.take("sampling"); v != nil {
 		if a.TraceSampling = t.percentage(v, "sampling", 1); a.TraceDest == "" {
-			t.warnf(v.at, "%ssampling: changes nothing, there is no dest", t.shownPath())
+			t.warnf(v.at, "%ssampling: has no effect, there is no dest", t.prefix())
 		}
 	}
 	t.done()
 }
 
-// percentage reads a whole number, from least to 100, with or without a sign.
-func (b *block) percentage(v *value, name string, least int64) int {
+// percentage reads an integer from minimum to 100, with an optional percent sign.
+func (b *block) percentage(v *value, name string, minimum int64) int {
 	percent := int64(-1)
 	switch p := v.data.(type) {
 	case int64:
@@ -110,21 +110,21 @@ func (b *block) percentage(v *value, name string, least int64) int {
 			percent = n
 		}
 	}
-	if percent < least || percent > 100 {
-		b.fail(v.at, name, "has to be a percentage, from %d to 100", least)
+	if percent < minimum || percent > 100 {
+		b.fail(v.at, name, "must be a percentage, from %d to 100", minimum)
 		return 0
 	}
 	return int(percent)
 }
 
-// kind reads which subject a stream or a service is about.
-func (b *block) kind() (service bool, subject *value) {
+// streamOrService reads the stream or service key of an export or import.
+func (b *block) streamOrService() (service bool, subject *value) {
 	stream, subject := b.take("stream"), b.take("service")
 	switch {
 	case stream != nil && subject != nil:
-		b.errorf(b.at, "%s has both a stream and a service, make it two", b.shownPath()[:len(b.shownPath())-1])
+		b.errorf(b.at, "%s has both a stream and a service, use a separate entry for each", b.prefix()[:len(b.prefix())-1])
 	case stream == nil && subject == nil:
-		b.errorf(b.at, "%s needs a stream or a service", b.shownPath()[:len(b.shownPath())-1])
+		b.errorf(b.at, "%s needs a stream or a service", b.prefix()[:len(b.prefix())-1])
 	}
 	if stream != nil {
 		return false, stream
@@ -133,7 +133,7 @@ func (b *block) kind() (service bool, subject *value) {
 }
 
 func (b *block) export() (e node.Export) {
-	service, subject := b.kind()
+	service, subject := b.streamOrService()
 	e.Service = service
 	if subject != nil {
 		e.Subject, _ = b.textOf(subject, "subject")
@@ -145,7 +145,7 @@ func (b *block) export() (e node.Export) {
 	if !service {
 		for _, key := range []string{"response", "response_type", "threshold", "response_threshold", "response_max_time", "response_time", "latency"} {
 			if b.has(key) {
-				b.errorf(b.at, "%s%s: is for services, a stream has no responses", b.shownPath(), key)
+				b.errorf(b.at, "%s%s: is for services, a stream has no responses", b.prefix(), key)
 			}
 		}
 	}
@@ -164,22 +164,22 @@ func (b *block) export() (e node.Export) {
 		}
 	}
 	b.duration(&e.ResponseThreshold, false, "response_threshold", "threshold", "response_max_time", "response_time")
-	b.unsupported("tracking of latency", "latency")
+	b.unsupported("latency tracking", "latency")
 	b.flag(&e.AllowTrace, "allow_trace")
 	b.done()
 	return e
 }
 
 func (b *block) imports() (im node.Import) {
-	service, from := b.kind()
+	service, from := b.streamOrService()
 	im.Service = service
 	if from != nil {
-		f := b.block(from, b.shownPath()+"from")
+		f := b.block(from, b.prefix()+"from")
 		f.text(&im.Account, "account")
 		f.text(&im.Subject, "subject")
 		f.done()
 		if im.Account == "" || im.Subject == "" {
-			b.errorf(from.at, "%s: needs an account and a subject", strings.TrimSuffix(b.shownPath(), "."))
+			b.errorf(from.at, "%s: needs an account and a subject", strings.TrimSuffix(b.prefix(), "."))
 		}
 	}
 	b.text(&im.To, "to")
@@ -188,31 +188,31 @@ func (b *block) imports() (im node.Import) {
 	if prefix != "" {
 		switch {
 		case im.To != "":
-			b.errorf(b.at, "%sprefix: cannot go with to, use either", b.shownPath())
+			b.errorf(b.at, "%sprefix: cannot be combined with the key to, use only one of them", b.prefix())
 		case service:
-			b.errorf(b.at, "%sprefix: is for streams, use to for a service", b.shownPath())
+			b.errorf(b.at, "%sprefix: is for streams, use to for a service", b.prefix())
 		}
 		im.To = strings.TrimSuffix(prefix, ".") + "." + im.Subject
 	}
-	b.unsupported("sharing of who asks", "share")
+	b.unsupported("sharing of requester information", "share")
 	b.flag(&im.AllowTrace, "allow_trace")
 	b.done()
 	return im
 }
 
-// mappings reads those of clients without an account.
+// mappings reads the subject mappings of the global account.
 func (b *block) mappings(o *node.Options) {
 	if v := b.take("mappings", "maps"); v != nil {
-		b.settings.keys["accounts."+node.GlobalAccount] = v.at // where errors look for it
+		b.settings.keys["accounts."+node.GlobalAccount] = v.at // position for errors about this account
 		o.Accounts = append(o.Accounts, node.AccountOptions{Name: node.GlobalAccount, Mappings: b.mappingsOf(v)})
 	}
 }
 
-// mappingsOf reads where subjects lead.
+// mappingsOf reads a block of subject mappings.
 func (b *block) mappingsOf(v *value) (list []node.Mapping) {
 	entries, ok := v.data.([]entry)
 	if !ok {
-		b.wrong(v, "mappings", "a block of subjects")
+		b.wrongType(v, "mappings", "a block of subjects")
 		return nil
 	}
 	for _, e := range entries {
@@ -224,7 +224,7 @@ func (b *block) mappingsOf(v *value) (list []node.Mapping) {
 			m.Destinations = []node.MappedTo{{Subject: to, Weight: 100}}
 		} else {
 			for _, d := range e.list() {
-				m.Destinations = append(m.Destinations, b.block(&d, b.shownPath()+"mappings").destination())
+				m.Destinations = append(m.Destinations, b.block(&d, b.prefix()+"mappings").destination())
 			}
 		}
 		list = append(list, m)
@@ -238,20 +238,20 @@ func (b *block) destination() (to node.MappedTo) {
 	v := b.take("weight")
 	b.done()
 	if to.Subject == "" {
-		b.errorf(b.at, "%sdestination: is missing", b.shownPath())
+		b.errorf(b.at, "%sdestination: is missing", b.prefix())
 	}
 	if v == nil {
-		b.errorf(b.at, "%sweight: is missing, it is a percentage", b.shownPath())
+		b.errorf(b.at, "%sweight: is missing, it is a percentage", b.prefix())
 		return to
 	}
 	to.Weight = b.percentage(v, "weight", 0)
 	return to
 }
 
-// systemAccount reads which account is about the servers themselves.
+// systemAccount reads the name of the system account.
 func (b *block) systemAccount(o *node.Options) {
 	v := b.take("system_account", "system")
-	b.needless("the system account has no users unless it is given some", "no_system_account", "no_system", "no_sys_acc")
+	b.noEffect("the system account has no users by default", "no_system_account", "no_system", "no_sys_acc")
 	if v == nil {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"shoal/node/auth"
 )
 
-// secret stores a password or a token, which no error may show.
+// secret stores a password or a token. Errors never contain its value.
 func (b *block) secret(to *string, names ...string) {
 	v := b.take(names...)
 	if v == nil {
@@ -26,8 +26,8 @@ func (b *block) secret(to *string, names ...string) {
 	*to = text
 }
 
-// credentials reads what everybody has to give. Beside a list of users, or other credentials, a key that other places
-// refer to only gives a value its name, even if that is PASS.
+// credentials reads the user, password or token that all clients share. If the block has a list of users or
+// other credentials, a key that is used as a variable is not a credential, even if it is named PASS.
 func (b *block) credentials(user, password, token *string) {
 	b.text(user, "user", "username")
 	b.secret(password, "password", "pass")
@@ -37,7 +37,7 @@ func (b *block) credentials(user, password, token *string) {
 	isToken := *token != "" && !b.isVariable("token")
 	if isPassword && !isUser && b.has("users") {
 		at := b.settings.keys[b.path+"password"]
-		b.warnf(at, "%s%s: changes nothing beside a list of users", b.shownPath(), b.written(at))
+		b.warnf(at, "%s%s: has no effect with a list of users", b.prefix(), b.keyAt(at))
 		isPassword = false
 	}
 	if !b.has("users") && !isToken && !(isUser && isPassword) {
@@ -54,12 +54,12 @@ func (b *block) credentials(user, password, token *string) {
 	}
 }
 
-// isHalf reports whether there is a user without a password, or the other way round.
-func (b *block) isHalf(user, password string) bool {
-	return (user == "") != (password == "") && !(user != "" && b.has("password", "pass")) // that it is empty has been told
+// isIncomplete reports whether only one of user and password is set.
+func (b *block) isIncomplete(user, password string) bool {
+	return (user == "") != (password == "") && !(user != "" && b.has("password", "pass")) // an empty password is already reported
 }
 
-// authorization reads who may connect.
+// authorization reads the authorization block for clients.
 func (b *block) authorization(s *Settings) {
 	v := b.take("authorization")
 	if v == nil {
@@ -75,9 +75,9 @@ func (b *block) authorization(s *Settings) {
 	}
 	a.users(s, "", permissions)
 	a.unsupported("callouts", "auth_callout", "auth_hook")
-	a.unsupported("proxies that it trusts", "proxy_required")
+	a.unsupported("trusted proxies", "proxy_required")
 	a.done()
-	if a.isHalf(c.User, c.Password) {
+	if a.isIncomplete(c.User, c.Password) {
 		a.errorf(v.at, "authorization: needs both a user and a password, or neither")
 	}
 }
@@ -85,7 +85,7 @@ func (b *block) authorization(s *Settings) {
 func (b *block) authTimeout(to *time.Duration) {
 	b.duration(to, true, "timeout")
 	if *to > longTimeout {
-		b.warnf(b.settings.keys[b.path+"timeout"], "%stimeout: %v is long; 1m without quotes is a million seconds, for one", b.path, *to)
+		b.warnf(b.settings.keys[b.path+"timeout"], "%stimeout: %v is long; note that 1m without quotes is a million seconds", b.path, *to)
 	}
 }
 
@@ -97,7 +97,7 @@ func (b *block) users(s *Settings, account string, defaults *auth.Permissions) {
 	}
 	users := b.blocks(v, "users")
 	if list, ok := v.data.([]value); ok && len(list) == 0 && account == "" {
-		b.fail(v.at, "users", "is an empty list, leave it out to admit everybody")
+		b.fail(v.at, "users", "is an empty list, leave it out to admit all clients")
 	}
 	for _, u := range users {
 		before := len(b.errors)
@@ -110,17 +110,17 @@ func (b *block) users(s *Settings, account string, defaults *auth.Permissions) {
 			name = user.NKey
 		}
 		if first, ok := b.loader.users[name]; ok && name != "" {
-			b.errorf(u.at, "user %q is there twice, first at %s", name, first)
+			b.errorf(u.at, "user %q is defined twice, first at %s", name, first)
 			continue
 		}
 		b.loader.users[name] = u.at
 		if len(b.errors) > before {
-			continue // what is wrong has been told
+			continue // the error is already reported
 		}
 		if err := (auth.Config{Users: []auth.User{user}}).Validate(); err != nil && name != "" {
 			b.errorf(u.at, "%v", err)
 		} else if err != nil {
-			b.errorf(u.at, "%susers: one has neither a user nor an nkey", b.shownPath())
+			b.errorf(u.at, "%susers: an entry has neither a user nor an nkey", b.prefix())
 		}
 		s.Auth.Users = append(s.Auth.Users, user)
 	}
@@ -131,44 +131,44 @@ func (b *block) user(account string) auth.User {
 	b.text(&u.Name, "user", "username")
 	b.secret(&u.Password, "password", "pass")
 	b.text(&u.NKey, "nkey")
-	b.unsupported("proxies that it trusts", "proxy_required")
+	b.unsupported("trusted proxies", "proxy_required")
 	u.ConnectionTypes, _ = b.texts("allowed_connection_types", "connection_types", "clients")
 	u.Permissions = b.permissions("permissions", "permission", "authorization")
 	b.done()
 	return u
 }
 
-// permissions reads what somebody may do, nil if it is not there.
+// permissions reads a permissions block. It returns nil if the key is absent.
 func (b *block) permissions(names ...string) *auth.Permissions {
 	v := b.take(names...)
 	if v == nil {
 		return nil
 	}
 	p := &auth.Permissions{}
-	c := b.block(v, b.shownPath()+names[0])
+	c := b.block(v, b.prefix()+names[0])
 	p.Publish = c.rules("publish", "pub", "import")
 	p.Subscribe = c.rules("subscribe", "sub", "export")
 	p.Responses = c.responses()
 	c.done()
 	if p.Responses != nil && p.Publish.Allow == nil {
-		p.Publish.Allow = []string{} // who may only answer may publish nothing else
+		p.Publish.Allow = []string{} // allow_responses denies all other subjects by default
 	}
 	return p
 }
 
-// rules reads subjects, which are allowed, or a block with what is allowed and denied.
+// rules reads either a list of allowed subjects or a block with allow and deny lists.
 func (b *block) rules(names ...string) (r auth.SubjectRules) {
 	at := slices.IndexFunc(names, func(name string) bool { return b.has(name) })
 	v := b.take(names...)
 	if v == nil {
 		return r
 	}
-	name := names[at] // users and clusters have other names for it
+	name := names[at] // use the alias from the file; users and clusters use different ones
 	if _, ok := v.data.([]entry); !ok {
 		r.Allow = b.subjects(v, name)
 		return r
 	}
-	c := b.block(v, b.shownPath()+name)
+	c := b.block(v, b.prefix()+name)
 	if allow := c.take("allow"); allow != nil {
 		r.Allow = c.subjects(allow, "allow")
 	}
@@ -187,7 +187,7 @@ func (b *block) subjects(v *value, name string) []string {
 	return list
 }
 
-// responses reads what somebody may answer.
+// responses reads allow_responses.
 func (b *block) responses() *auth.ResponseRule {
 	v := b.take("allow_responses", "publish_allow_responses")
 	if v == nil {
@@ -200,8 +200,8 @@ func (b *block) responses() *auth.ResponseRule {
 		return nil
 	}
 	r := &auth.ResponseRule{}
-	c := b.block(v, b.shownPath()+"allow_responses")
-	c.number(&r.Max, -most, most, "max", "max_msgs", "max_messages", "max_responses")
+	c := b.block(v, b.prefix()+"allow_responses")
+	c.number(&r.Max, -maxNumber, maxNumber, "max", "max_msgs", "max_messages", "max_responses")
 	if r.Max < 0 {
 		r.Max = -1
 	}

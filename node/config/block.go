@@ -13,24 +13,24 @@ import (
 	"shoal/node"
 )
 
-// block is a part of a file in braces, or the whole file. Its keys are taken out one by one; what is left
-// in the end is unknown.
+// block is a section in braces, or the whole file. Its methods consume keys one by one. Keys that remain at
+// the end are unknown.
 type block struct {
 	*loader
-	path    string // what goes before its keys, as in "cluster."
+	path    string // prefix of its keys, such as "cluster."
 	at      Position
 	entries []entry
 	taken   []bool
-	names   []string // of keys that the block may have
+	names   []string // valid keys, collected by take
 }
 
-// block returns v, which the file calls path, as a block. If it is none, that is reported, and the block
-// is empty.
+// block returns v as a block with the given key path. If v is not a block, it records an error and returns an
+// empty block.
 func (l *loader) block(v *value, path string) *block {
 	b := &block{loader: l, path: path + ".", at: v.at}
 	entries, ok := v.data.([]entry)
 	if !ok {
-		l.errorf(v.at, "%s: has to be a block in braces, not %s", path, v.kind())
+		l.errorf(v.at, "%s: must be a block in braces, not %s", path, v.kind())
 	}
 	b.entries, b.taken = entries, make([]bool, len(entries))
 	for _, e := range entries {
@@ -39,9 +39,9 @@ func (l *loader) block(v *value, path string) *block {
 	return b
 }
 
-// take returns the value of a key that may go by any of the names, of which the first is its own; nil if
-// it is not there. If it is there several times, the last one counts. A key that is there for others to refer to
-// counts only if there is no other.
+// take consumes a key and returns its value, or nil if it is absent. The first name is canonical and the
+// others are aliases. The last occurrence wins. A key that is used as a variable wins only if there is no
+// other.
 func (b *block) take(names ...string) *value {
 	b.names = append(b.names, names...)
 	var found *entry
@@ -56,7 +56,7 @@ func (b *block) take(names ...string) *value {
 		case e.variable && !found.variable:
 			continue
 		default:
-			b.repeated(found, e)
+			b.duplicate(found, e)
 		}
 		found = e
 	}
@@ -67,90 +67,91 @@ func (b *block) take(names ...string) *value {
 	return &found.value
 }
 
-// repeated reports a key that says again what another one has said, and counts. Blocks are more than one thing, so that
-// neither can take the place of the other.
-func (b *block) repeated(first, again *entry) {
-	same := first.equals(&again.value)
-	if _, isBlock := again.data.([]entry); isBlock && !same {
-		b.fail(again.at, again.key, "is a second block for the same as %s in line %d, put all of it into one", first.key, first.at.Line)
+// duplicate warns that later overrides first. Two different blocks are an error, because overriding would
+// discard several settings.
+func (b *block) duplicate(first, later *entry) {
+	same := first.equals(&later.value)
+	if _, isBlock := later.data.([]entry); isBlock && !same {
+		b.fail(later.at, later.key, "duplicates the block %s in line %d, merge the two", first.key, first.at.Line)
 		return
 	}
-	b.warnRepeated(first.key, first.at, again.key, again.at, same)
+	b.warnDuplicate(first.key, first.at, later.key, later.at, same)
 }
 
-// warnRepeated warns of a key that counts, and not an earlier one about the same.
-func (b *block) warnRepeated(first string, firstAt Position, again string, at Position, same bool) {
-	what := "counts, and not %s in line %d, which has another value; remove one of them"
+// warnDuplicate warns that the key later overrides or repeats the key first.
+func (b *block) warnDuplicate(first string, firstAt Position, later string, at Position, same bool) {
+	format := "overrides %s in line %d, which has another value; remove one of them"
 	if same {
-		what = "says the same as %s in line %d, one of them is enough"
+		format = "repeats %s in line %d, one of them is enough"
 	}
-	b.warnf(at, "%s%s: "+what, b.shownPath(), again, first, firstAt.Line)
+	b.warnf(at, "%s%s: "+format, b.prefix(), later, first, firstAt.Line)
 }
 
-// has reports whether one of the keys is there, without taking it.
+// has reports whether any of the keys is present. It does not consume them.
 func (b *block) has(names ...string) bool {
 	return slices.ContainsFunc(b.entries, func(e entry) bool { return slices.Contains(names, strings.ToLower(e.key)) })
 }
 
-// written returns the key at a place, as the file has it.
-func (b *block) written(at Position) string {
+// keyAt returns the key at a position, as spelled in the file.
+func (b *block) keyAt(at Position) string {
 	i := slices.IndexFunc(b.entries, func(e entry) bool { return e.at == at })
 	return b.entries[i].key
 }
 
-// isVariable reports whether all keys of those names are there for others to refer to.
+// isVariable reports whether all keys with these names are used as variables.
 func (b *block) isVariable(names ...string) bool {
 	return !slices.ContainsFunc(b.entries, func(e entry) bool { return !e.variable && slices.Contains(names, strings.ToLower(e.key)) })
 }
 
-// done reports the keys that nobody has taken.
+// done records an error for each key that was neither consumed nor used as a variable.
 func (b *block) done() {
-	b.known[b.shownPath()] = b.names
+	b.known[b.prefix()] = b.names
 	for i, e := range b.entries {
 		if b.taken[i] || e.variable {
 			continue
 		}
 		if !isWord(e.key) {
-			// It may be a part of a secret.
-			b.errorf(e.at, "what is here is no key; look before it for a slip in the syntax, such as a bracket or a quote too many or too few")
+			// Do not print the key, because it may be part of a secret.
+			b.errorf(e.at, "expected a key; look for a syntax error before this position, such as an unbalanced bracket or quote")
 			continue
 		}
 		key := strings.ToLower(e.key)
-		hint := placeOf(key)
+		hint := misplacedHint(key)
 		if name := Nearest(key, b.names); name != "" && hint == "" {
 			hint = fmt.Sprintf(", did you mean %s?", name)
 		}
-		if isConstant(e.key) {
+		if isVariableName(e.key) {
 			hint = fmt.Sprintf(", and nothing refers to it as $%s without quotes", e.key)
 		}
 		b.errorf(e.at, "unknown key %q%s", e.key, hint)
 	}
 }
 
-// wrong reports that a value is not what it should be.
-func (b *block) wrong(v *value, name, wanted string) {
-	b.errorf(v.at, "%s%s: has to be %s, not %s", b.shownPath(), name, wanted, v.kind())
+// wrongType records that v has the wrong type.
+func (b *block) wrongType(v *value, name, wanted string) {
+	b.errorf(v.at, "%s%s: must be %s, not %s", b.prefix(), name, wanted, v.kind())
 }
 
-func (b *block) shownPath() string { return strings.TrimPrefix(b.path, ".") }
+func (b *block) prefix() string { return strings.TrimPrefix(b.path, ".") }
 
 func (b *block) fail(at Position, name, format string, args ...any) {
-	b.errorf(at, "%s%s: %s", b.shownPath(), name, fmt.Sprintf(format, args...))
+	b.errorf(at, "%s%s: %s", b.prefix(), name, fmt.Sprintf(format, args...))
 }
 
-// textOf returns v as a text.
+// textOf returns v as a string. It records an error and reports false if v is not a string or contains an
+// invitation.
 func (b *block) textOf(v *value, name string) (string, bool) {
 	text, ok := v.data.(string)
 	if !ok {
-		wanted := "a text"
+		wanted := "a string"
 		if _, isList := v.data.([]value); !isList {
-			wanted = "a text, put it in quotes"
+			wanted = "a quoted string"
 		}
-		b.wrong(v, name, wanted)
+		b.wrongType(v, name, wanted)
 	}
 	if variable, ok := strings.CutPrefix(text, "$"); ok {
 		if _, inEnvironment := os.LookupEnv(variable); inEnvironment || b.defined[variable] {
-			b.warnf(v.at, "%s%s: is the text %q because of its quotes; the variable has none", b.shownPath(), name, text)
+			b.warnf(v.at, "%s%s: is the literal string %q because of its quotes; remove them to use the variable", b.prefix(), name, text)
 		}
 	}
 	if HasInvitation(text) {
@@ -172,43 +173,43 @@ func (b *block) flag(to *bool, names ...string) {
 	if v := b.take(names...); v != nil {
 		on, ok := v.data.(bool)
 		if !ok {
-			b.wrong(v, names[0], "true or false")
+			b.wrongType(v, names[0], "true or false")
 			return
 		}
 		*to = on
 	}
 }
 
-// number stores a whole number from min to max.
+// number stores an integer from min to max.
 func (b *block) number(to *int, min, max int, names ...string) {
 	if v := b.take(names...); v != nil {
 		n, ok := v.data.(int64)
 		switch {
 		case !ok:
-			b.wrong(v, names[0], "a whole number, which may have a unit as in 64MB")
+			b.wrongType(v, names[0], "a whole number, which may have a unit as in 64MB")
 		case n < int64(min):
-			b.fail(v.at, names[0], "%d is too little, use at least %d", n, min)
+			b.fail(v.at, names[0], "%d is too small, use at least %d", n, min)
 		case n > int64(max):
-			b.fail(v.at, names[0], "%d is too much, use %d at most", n, max)
+			b.fail(v.at, names[0], "%d is too large, use %d at most", n, max)
 		default:
 			*to = int(n)
 		}
 	}
 }
 
-// limit stores a number of something, for which -1 and 0 are no limit.
+// limit stores a limit. Both -1 and 0 mean unlimited and are stored as 0.
 func (b *block) limit(to *int, names ...string) {
 	n := *to
 	b.number(&n, -1, math.MaxInt32, names...)
 	*to = max(n, 0)
 }
 
-// port stores a port, for which 0 stands for another.
+// port stores a port. If the file says 0, it stores the argument zero.
 func (b *block) port(to *int, zero int, names ...string) {
 	if v := b.take(names...); v != nil {
 		n, ok := v.data.(int64)
 		if !ok {
-			b.wrong(v, names[0], "a port")
+			b.wrongType(v, names[0], "a port")
 			return
 		}
 		b.storePort(to, v.at, names[0], n, zero)
@@ -238,7 +239,7 @@ func (b *block) listen(host *string, port *int, zero int, names ...string) {
 	}
 	text, ok := v.data.(string)
 	if !ok {
-		b.wrong(v, names[0], "a port, or a host and a port as in 127.0.0.1:4222")
+		b.wrongType(v, names[0], "a port, or a host and a port as in 127.0.0.1:4222")
 		return
 	}
 	h, p, err := net.SplitHostPort(text)
@@ -253,56 +254,58 @@ func (b *block) listen(host *string, port *int, zero int, names ...string) {
 	b.storePort(port, v.at, names[0], n, zero)
 }
 
-// address stores where to listen, which files say with listen, or with host and port. Port 0 stands for zero.
+// address stores a listen address from the key listen or the keys host and port. The argument zero replaces
+// port 0.
 func (b *block) address(host *string, port *int, zero int) {
 	b.listenOr(host, port, zero, "listen", []string{"host", "net"}, []string{"port"})
 }
 
-// listenOr stores a host and a port, which files say with the key listen, or with keys of their own. What comes last counts.
+// listenOr stores a host and a port from the combined key listen or from separate keys. The last key in the
+// file wins.
 func (b *block) listenOr(host *string, port *int, zero int, listen string, hosts, ports []string) {
-	const unsaid = math.MinInt
-	name, number := "", unsaid
+	const unset = math.MinInt
+	name, number := "", unset
 	b.listen(&name, &number, zero, listen)
-	own, ownNumber := "", unsaid
-	b.text(&own, hosts...)
-	b.port(&ownNumber, zero, ports...)
+	separateHost, separatePort := "", unset
+	b.text(&separateHost, hosts...)
+	b.port(&separatePort, zero, ports...)
 	warned := len(b.warnings)
-	if own != "" && (name == "" || b.prevails(hosts[0], listen, own == name)) {
-		name = own
+	if separateHost != "" && (name == "" || b.resolveConflict(hosts[0], listen, separateHost == name)) {
+		name = separateHost
 	}
-	if ownNumber != unsaid && (number == unsaid || b.prevails(ports[0], listen, ownNumber == number)) {
-		number = ownNumber
+	if separatePort != unset && (number == unset || b.resolveConflict(ports[0], listen, separatePort == number)) {
+		number = separatePort
 	}
-	if len(b.warnings) == warned+2 { // about the host and the port
+	if len(b.warnings) == warned+2 { // merge the warnings about host and port
 		b.warnings = b.warnings[:warned]
-		b.warnf(b.settings.keys[b.path+listen], "%s%s: is there as well as %s and %s, and the last of them counts; remove one or the other",
-			b.shownPath(), listen, hosts[0], ports[0])
+		b.warnf(b.settings.keys[b.path+listen], "%s%s: is set together with %s and %s, and the last key wins; remove one or the other",
+			b.prefix(), listen, hosts[0], ports[0])
 	}
 	if name != "" {
 		*host = name
 	}
-	if number != unsaid {
+	if number != unset {
 		*port = number
 	}
 }
 
-// prevails reports whether what a key says counts, and not what another one says about the same. It warns of that.
-func (b *block) prevails(name, other string, same bool) bool {
+// resolveConflict warns that two keys set the same option, and reports whether name overrides other.
+func (b *block) resolveConflict(name, other string, same bool) bool {
 	at, otherAt := b.settings.keys[b.path+name], b.settings.keys[b.path+other]
-	name, other = b.written(at), b.written(otherAt)
+	name, other = b.keyAt(at), b.keyAt(otherAt)
 	if at.compare(otherAt) < 0 {
-		b.warnRepeated(name, at, other, otherAt, same)
+		b.warnDuplicate(name, at, other, otherAt, same)
 		return false
 	}
-	b.warnRepeated(other, otherAt, name, at, same)
+	b.warnDuplicate(other, otherAt, name, at, same)
 	return true
 }
 
-// duration stores a time of more than 0. A plain number counts seconds, which gets a warning unless that
-// is usual for the key.
-func (b *block) duration(to *time.Duration, usual bool, names ...string) {
+// duration stores a positive duration. A plain number means seconds and causes a warning unless secondsOK is
+// set.
+func (b *block) duration(to *time.Duration, secondsOK bool, names ...string) {
 	if v := b.take(names...); v != nil {
-		if d, ok := b.durationOf(v, usual, names[0]); ok {
+		if d, ok := b.durationOf(v, secondsOK, names[0]); ok {
 			if d <= 0 {
 				b.fail(v.at, names[0], "%v is too short, use more than 0s", d)
 				return
@@ -312,7 +315,7 @@ func (b *block) duration(to *time.Duration, usual bool, names ...string) {
 	}
 }
 
-func (b *block) durationOf(v *value, usual bool, name string) (d time.Duration, ok bool) {
+func (b *block) durationOf(v *value, secondsOK bool, name string) (d time.Duration, ok bool) {
 	var seconds float64
 	switch n := v.data.(type) {
 	case string:
@@ -326,22 +329,22 @@ func (b *block) durationOf(v *value, usual bool, name string) (d time.Duration, 
 	case float64:
 		seconds = n
 	default:
-		b.wrong(v, name, `a duration, as in "10s"`)
+		b.wrongType(v, name, `a duration, as in "10s"`)
 		return 0, false
 	}
-	const most = 1e9
-	if !(math.Abs(seconds) < most) {
-		b.fail(v.at, name, "that many seconds are too long")
+	const maxSeconds = 1e9
+	if !(math.Abs(seconds) < maxSeconds) {
+		b.fail(v.at, name, "the number of seconds is too large")
 		return 0, false
 	}
 	d = time.Duration(seconds * float64(time.Second))
-	if !usual {
-		b.warnf(v.at, "%s%s: a plain number is taken as seconds, write %q to be clear", b.shownPath(), name, d)
+	if !secondsOK {
+		b.warnf(v.at, "%s%s: a plain number is taken as seconds, write %q to be clear", b.prefix(), name, d)
 	}
 	return d, true
 }
 
-// texts returns a list of texts, or one that stands alone. ok is false if there are none.
+// texts returns a list of strings. A single string counts as a list. ok is false if the key is absent.
 func (b *block) texts(names ...string) (list []string, ok bool) {
 	v := b.take(names...)
 	if v == nil {
@@ -363,33 +366,32 @@ func (b *block) textsOf(v *value, name string) []string {
 // blocks returns the blocks of a list.
 func (b *block) blocks(v *value, name string) []*block {
 	if _, ok := v.data.([]value); !ok {
-		b.wrong(v, name, "a list in square brackets")
+		b.wrongType(v, name, "a list in square brackets")
 		return nil
 	}
 	var list []*block
 	for _, one := range v.list() {
-		list = append(list, b.block(&one, b.shownPath()+name))
+		list = append(list, b.block(&one, b.prefix()+name))
 	}
 	return list
 }
 
-// unsupported refuses a key of something that shoal does not have, unless its value says that it is not
-// wanted anyway.
-func (b *block) unsupported(what string, names ...string) {
-	if v := b.take(names...); v != nil && !off(v) && !b.isVariable(names...) {
-		b.refuse(v.at, "%s%s: shoal has no %s", b.shownPath(), names[0], what)
+// unsupported rejects the key of a feature that shoal lacks, unless its value disables the feature.
+func (b *block) unsupported(feature string, names ...string) {
+	if v := b.take(names...); v != nil && !isOff(v) && !b.isVariable(names...) {
+		b.refuse(v.at, "%s%s: shoal has no %s", b.prefix(), names[0], feature)
 	}
 }
 
-// needless accepts a key that would change nothing here, and says so.
-func (b *block) needless(why string, names ...string) {
+// noEffect accepts a key that has no effect in shoal, with a warning.
+func (b *block) noEffect(reason string, names ...string) {
 	if v := b.take(names...); v != nil {
-		b.warnf(v.at, "%s%s: changes nothing, %s", b.shownPath(), names[0], why)
+		b.warnf(v.at, "%s%s: has no effect, %s", b.prefix(), names[0], reason)
 	}
 }
 
-// off reports whether a value says no.
-func off(v *value) bool {
+// isOff reports whether v disables a feature.
+func isOff(v *value) bool {
 	switch d := v.data.(type) {
 	case bool:
 		return !d

@@ -8,7 +8,7 @@ import (
 	"shoal/node"
 )
 
-// cluster reads how the server and others become one.
+// cluster reads the cluster block.
 func (b *block) cluster(s *Settings) {
 	v := b.take("cluster")
 	if v == nil {
@@ -17,11 +17,11 @@ func (b *block) cluster(s *Settings) {
 	c := b.block(v, "cluster")
 	o := &s.Node.Cluster
 	if o.Port == 0 {
-		o.Host, o.Port = node.DefaultHost, node.DefaultClusterPort // the block alone asks for a cluster
+		o.Host, o.Port = node.DefaultHost, node.DefaultClusterPort // even an empty block enables clustering
 	}
 	c.address(&o.Host, &o.Port, 0)
 	c.text(&o.Name, "name")
-	c.withoutBlanks("name", o.Name)
+	c.checkNoSpaces("name", o.Name)
 	c.text(&o.Advertise, "advertise", "cluster_advertise")
 	c.flag(&o.NoAdvertise, "no_advertise")
 	c.routes(o)
@@ -32,10 +32,10 @@ func (b *block) cluster(s *Settings) {
 	c.compression(o)
 	c.duration(&o.PingInterval, false, "ping_interval")
 	if o.PingInterval > node.DefaultRoutePing {
-		c.warnf(s.keys["cluster.ping_interval"], "cluster.ping_interval: %v is more than the most, which is %v", o.PingInterval, node.DefaultRoutePing)
+		c.warnf(s.keys["cluster.ping_interval"], "cluster.ping_interval: %v exceeds the maximum of %v", o.PingInterval, node.DefaultRoutePing)
 		o.PingInterval = node.DefaultRoutePing
 	}
-	c.number(&o.MaxPingsOut, 1, most, "ping_max")
+	c.number(&o.MaxPingsOut, 1, maxNumber, "ping_max")
 	c.duration(&o.WriteDeadline, false, "write_deadline")
 	c.duration(&o.ReadyTimeout, false, "ready_timeout")
 	s.ClusterTLS = c.tlsFiles("tls")
@@ -43,18 +43,18 @@ func (b *block) cluster(s *Settings) {
 	c.clusterAuthorization(s)
 
 	c.writeTimeout()
-	c.needless("shoal always waits longer and longer", "connect_backoff")
-	c.needless("all accounts share the connections", "accounts")
+	c.noEffect("shoal always uses backoff", "connect_backoff")
+	c.noEffect("all accounts share the connections", "accounts")
 	c.done()
 	if o.Port == 0 {
-		c.warnf(v.at, "cluster: port 0 is none, so this server stays alone; leave the port out for %d", node.DefaultClusterPort)
+		c.warnf(v.at, "cluster: port 0 disables clustering; leave the port out for %d", node.DefaultClusterPort)
 		*o, s.ClusterTLS, s.ClusterPassFile, s.GossipKeyFile = Default().Node.Cluster, nil, "", ""
 	}
 }
 
-func (b *block) withoutBlanks(name, text string) {
+func (b *block) checkNoSpaces(name, text string) {
 	if strings.ContainsAny(text, " \t\r\n") {
-		b.fail(b.settings.keys[b.path+name], name, "%q has a blank in it", text)
+		b.fail(b.settings.keys[b.path+name], name, "%q contains whitespace", text)
 	}
 }
 
@@ -67,7 +67,7 @@ func (b *block) routes(o *node.ClusterOptions) {
 		case err != nil:
 			b.fail(b.settings.keys[b.path+"routes"], "routes", "%v", err)
 		case seen[u.String()]:
-			b.warnf(b.settings.keys[b.path+"routes"], "%sroutes: %s is there twice", b.path, ShownURL(text))
+			b.warnf(b.settings.keys[b.path+"routes"], "%sroutes: %s is listed twice", b.path, ShownURL(text))
 		default:
 			seen[u.String()] = true
 			o.Routes = append(o.Routes, u)
@@ -85,7 +85,7 @@ func (b *block) join(o *node.ClusterOptions) {
 	o.Join = texts
 }
 
-// gossip reads how members find each other, or that they do not.
+// gossip reads the gossip block, or a boolean that enables or disables gossip.
 func (b *block) gossip(s *Settings) {
 	v := b.take("gossip")
 	if v == nil {
@@ -147,11 +147,11 @@ func (b *block) compression(o *node.ClusterOptions) {
 		}
 		o.Compression = mode
 	default:
-		b.wrong(v, "compression", "a mode, such as s2_auto")
+		b.wrongType(v, "compression", "a mode, such as s2_auto")
 	}
 }
 
-// clusterAuthorization reads what other servers have to give.
+// clusterAuthorization reads the credentials that peers must present.
 func (b *block) clusterAuthorization(s *Settings) {
 	v := b.take("authorization")
 	if v == nil {
@@ -166,36 +166,36 @@ func (b *block) clusterAuthorization(s *Settings) {
 	a.unsupported("tokens for other servers, use user and password", "token")
 	a.unsupported("several users for other servers, use user and password", "users")
 	if a.has("permissions", "default_permissions", "default_permission") {
-		b.warnf(v.at, "cluster.authorization: permissions belong into cluster.permissions, which count more")
+		b.warnf(v.at, "cluster.authorization: permissions belong in cluster.permissions, which takes precedence")
 		inner := *o
 		if a.routePermissions(&inner, "permissions", "default_permissions", "default_permission"); o.Permissions == nil {
 			o.Permissions = inner.Permissions
 		}
 	}
 	a.unsupported("callouts", "auth_callout", "auth_hook")
-	a.unsupported("proxies that it trusts", "proxy_required")
+	a.unsupported("trusted proxies", "proxy_required")
 	a.done()
-	named := o.User != "" && s.ClusterTLS != nil && s.ClusterTLS.VerifyAndMap // by certificates, which need no password
+	mapped := o.User != "" && s.ClusterTLS != nil && s.ClusterTLS.VerifyAndMap // certificates identify the user, so no password is needed
 	switch hasPassword := a.has("password", "pass"); {
 	case s.ClusterPassFile != "" && hasPassword:
 		a.errorf(v.at, "cluster.authorization: has both password and password_file, leave one of them out")
-	case s.ClusterPassFile != "" || named: // the user of a file has a name by default
+	case s.ClusterPassFile != "" || mapped: // a password file has a default user
 	case (o.User == "") == hasPassword:
 		a.errorf(v.at, "cluster.authorization: needs both a user and a password, or neither")
 	}
 }
 
-// routePermissions reads what servers tell each other of, by import and export.
+// routePermissions reads the import and export permissions of routes.
 func (b *block) routePermissions(o *node.ClusterOptions, names ...string) {
 	p := b.permissions(names...)
 	switch {
 	case p == nil:
 	case p.Responses != nil:
-		b.fail(b.settings.keys[b.path+names[0]], names[0], "allow_responses makes no sense between servers")
+		b.fail(b.settings.keys[b.path+names[0]], names[0], "allow_responses does not apply to routes")
 	default:
 		o.Permissions = &node.RoutePermissions{Import: p.Publish, Export: p.Subscribe}
 	}
 }
 
-// longTimeout is what a time that somebody has to wait for hardly exceeds by intention.
+// longTimeout is the authentication timeout above which a value is probably a mistake.
 const longTimeout = time.Minute

@@ -1,8 +1,3 @@
-// Package config reads configuration files of NATS servers, and says what is wrong in them and where.
-//
-// A file is what an operator has for nats-server already, with a few keys for what only shoal can do.
-// Whatever shoal does not have is refused rather than ignored: a server that is less safe than its file
-// says should not start.
 package config
 
 import (
@@ -18,67 +13,68 @@ import (
 	"shoal/node/certs"
 )
 
-// Settings are what a server is told, by a file or by flags.
+// Settings is the configuration of a server, from a file or from flags.
 type Settings struct {
-	// Node has the options of the node, but for what has to be made of the fields below.
+	// Node holds the node's options, except those that are built from the fields below.
 	Node node.Options
-	// Auth says who may connect; its zero value is everybody.
+	// Auth configures client authentication. The zero value admits all clients.
 	Auth auth.Config
-	// TLS and ClusterTLS encrypt the connections of clients and of other servers; nil does not.
+	// TLS and ClusterTLS configure TLS for clients and for peers. Nil disables it.
 	TLS, ClusterTLS *certs.Files
-	// AllowPlain is that of TLS, also if the file has no TLS and something else adds it.
+	// AllowPlain is allow_non_tls. It is kept separately, because flags may enable TLS when the file does
+	// not.
 	AllowPlain bool
-	// WebSocketTLS encrypts those of WebSocket clients; nil leaves that to TLS.
+	// WebSocketTLS configures TLS for WebSocket clients. Nil falls back to the TLS field.
 	WebSocketTLS *certs.Files
-	// WebSocketAuth changes Auth for WebSocket clients.
+	// WebSocketAuth overrides Auth for WebSocket clients.
 	WebSocketAuth WebSocketAuth
 
 	Monitor Monitor
-	// HTTPOrigins are the pages of browsers that may read what the server tells over HTTP, beside its own, such
-	// as https://example.com; * is all.
+	// HTTPOrigins lists other origins whose pages may read the monitoring endpoints, such as
+	// https://example.com. * allows all origins.
 	HTTPOrigins []string
 	Log         Log
 	// ProfilePort serves Go's profiles on the loopback interface; 0 is off.
 	ProfilePort int
 
-	// PIDFile and AdminSocket are paths of files, PortsDir is that of a directory. Empty is none, but for
-	// AdminSocket, where it is the usual place.
+	// PIDFile and AdminSocket are file paths, and PortsDir is a directory. An empty path disables the
+	// feature, except that AdminSocket then uses its default.
 	PIDFile, PortsDir, AdminSocket string
-	// GossipKeyFile has the keys that encrypt gossip; empty is none.
+	// GossipKeyFile, if set, is the file with the gossip encryption keys.
 	GossipKeyFile string
-	// ClusterPassFile has the password of the cluster; empty is none.
+	// ClusterPassFile, if set, is the file with the cluster password.
 	ClusterPassFile string
 
-	// Digest stands for the content of the file, as in sha256:…; empty is no file.
+	// Digest is a hash of the file's content, such as sha256:…. It is empty without a file.
 	Digest string
 
-	keys map[string]Position // where the file has what it sets, by the path of the key
+	keys map[string]Position // position of each key in the file, by key path
 }
 
-// Monitor is where the server is looked at over HTTP.
+// Monitor configures the HTTP monitoring listener.
 type Monitor struct {
-	Host      string // empty is that for clients
-	Port      int    // 0 is off, [node.RandomPort] any free one
-	HTTPSPort int    // the same over TLS, with the certificate for clients
-	BasePath  string // goes before the paths of all pages
-	// Optional is true if nobody has said where: the server starts without it if the port is taken.
+	Host      string // empty means the client host
+	Port      int    // 0 disables it; [node.RandomPort] picks a free port
+	HTTPSPort int    // like Port, but with TLS and the client port's certificate
+	BasePath  string // prefix of all URL paths
+	// Optional marks the default address. If its port is in use, the server starts without monitoring.
 	Optional bool
 }
 
-// Ask makes room for a port that somebody asks for: nothing is left of the default.
+// Ask clears the default address, so that an explicit one can replace it.
 func (m *Monitor) Ask() {
 	if m.Optional {
 		*m = Monitor{BasePath: m.BasePath}
 	}
 }
 
-// Log says what is logged, and where to.
+// Log configures the level, format and destination of the log.
 type Log struct {
-	File         string // empty is standard error, or a syslog
-	SizeLimit    int    // in bytes, of a file that is then moved away; 0 is none
-	MaxFiles     int    // with those that were moved away; 0 is no limit
-	Syslog       bool   // of this machine
-	RemoteSyslog string // as logtext.ParseSyslog takes it
+	File         string // empty means standard error or syslog
+	SizeLimit    int    // size in bytes at which the file is rotated; 0 means never
+	MaxFiles     int    // includes rotated files; 0 means no limit
+	Syslog       bool   // log to the local syslog
+	RemoteSyslog string // address in the format of logtext.ParseSyslog
 	Format       string // text or json
 	Time, UTC    bool
 	Debug, Trace bool
@@ -98,7 +94,8 @@ func Default() *Settings {
 			PingInterval:     node.DefaultPingInterval,
 			MaxPingsOut:      node.DefaultMaxPingsOut,
 			MaxClosedClients: node.DefaultMaxClosedClients,
-			// That of PendingBudget depends on the machine, those of AuthTimeout and LameDuckGrace depend on other options.
+			// The default of PendingBudget depends on the machine. The defaults of AuthTimeout and
+			// LameDuckGrace depend on other options.
 			LameDuckDuration: node.DefaultLameDuck,
 			Cluster: node.ClusterOptions{
 				ReadyTimeout: node.DefaultReadyTimeout,
@@ -109,8 +106,8 @@ func Default() *Settings {
 	}
 }
 
-// Load reads a file over the default settings. Its error is an [Errors] or an [Error], and has everything
-// that is wrong. With ignoreUnsupported, what shoal does not have is a warning and not an error.
+// Load reads a file and applies it to the default settings. The error is an [Error], or an [Errors] with all
+// problems found. If ignoreUnsupported is set, unsupported features cause warnings instead of errors.
 func Load(path string, ignoreUnsupported bool) (*Settings, []Warning, error) {
 	values, digest, warnings, err := parse(path)
 	if err != nil {
@@ -120,7 +117,7 @@ func Load(path string, ignoreUnsupported bool) (*Settings, []Warning, error) {
 	s.Digest = digest
 	s.keys = make(map[string]Position)
 	l := newLoader(s)
-	l.ignore, l.warnings = ignoreUnsupported, warnings
+	l.ignoreUnsupported, l.warnings = ignoreUnsupported, warnings
 	file := unwrap(values, Position{File: path})
 	l.server(l.block(&file, ""))
 	warnings, err = l.result()
@@ -130,8 +127,8 @@ func Load(path string, ignoreUnsupported bool) (*Settings, []Warning, error) {
 	return s, warnings, nil
 }
 
-// Where returns the place in the file that sets an option, whose name is the path of its key, such as
-// cluster.pool_size, or the name that errors of [node.Options] have for it.
+// Where returns the position of an option in the file. option is a key path such as cluster.pool_size, or the
+// name used in errors about [node.Options].
 func (s *Settings) Where(option string) (Position, bool) {
 	for _, path := range pathsOf(option) {
 		if at, ok := s.keys[path]; ok {
@@ -141,7 +138,7 @@ func (s *Settings) Where(option string) (Position, bool) {
 	return Position{}, false
 }
 
-// Forget has nobody look for an option in the file, because something else has set it.
+// Forget removes the file position of an option that was overridden, so that errors do not point to the file.
 func (s *Settings) Forget(option string) {
 	for _, path := range pathsOf(option) {
 		delete(s.keys, path)
@@ -158,11 +155,11 @@ func pathsOf(option string) []string {
 	if name, ok := strings.CutPrefix(option, "websocket "); ok {
 		return []string{"websocket." + name, "websocket"}
 	}
-	return append(slices.Clone(otherKeys[option]), option, "cluster."+option)
+	return append(slices.Clone(optionKeys[option]), option, "cluster."+option)
 }
 
-// otherKeys are the keys of options that errors call something else.
-var otherKeys = map[string][]string{
+// optionKeys maps option names in errors to file keys, where the two differ.
+var optionKeys = map[string][]string{
 	"addr":              {"host", "listen"},
 	"port":              {"port", "listen"},
 	"name":              {"server_name"},
@@ -190,14 +187,14 @@ var otherKeys = map[string][]string{
 	"ws_compression":    {"websocket.compression"},
 }
 
-// HasAuth reports whether the settings keep anybody out.
+// HasAuth reports whether client authentication is configured.
 func (s *Settings) HasAuth() bool {
 	a := &s.Auth
 	return a.User != "" || a.Password != "" || a.Token != "" || len(a.Users) > 0 || a.NoAuthUser != "" || a.MapCertificates
 }
 
-// admitGuests lets anybody work in the global account if all that the file says of users is who may look
-// at the servers.
+// admitGuests admits anonymous clients to the global account if the file defines users only for the system
+// account.
 func (l *loader) admitGuests() {
 	s := l.settings
 	if _, ok := s.keys["authorization"]; ok || len(s.Auth.Users) == 0 || s.Auth.NoAuthUser != "" {
@@ -213,19 +210,19 @@ func (l *loader) admitGuests() {
 	s.Auth.NoAuthUser = node.GlobalAccount
 }
 
-// checkPasswords makes sure that nobody becomes a user just by its name, unless that is whom everybody becomes.
+// checkPasswords rejects users that could log in with just a name, except a no_auth_user.
 func (l *loader) checkPasswords() {
 	s := l.settings
 	for _, u := range s.Auth.Users {
 		switch {
 		case u.NKey != "", u.Password != "", s.Auth.MapCertificates, u.Name == s.Auth.NoAuthUser, u.Name == s.WebSocketAuth.NoAuthUser:
 		default:
-			l.errorf(l.users[u.Name], "user %q has no password, so whoever knows the name could be it", u.Name)
+			l.errorf(l.users[u.Name], "user %q has no password, so the name alone would be enough to log in", u.Name)
 		}
 	}
 }
 
-// checkAuth makes sure that the users make sense together.
+// checkAuth validates the authentication settings as a whole.
 func (l *loader) checkAuth() {
 	if !l.settings.HasAuth() || len(l.errors) > 0 {
 		return
@@ -242,7 +239,7 @@ func (l *loader) checkAuth() {
 	}
 }
 
-// nearestUser returns a hint to the user that may be meant, if err says that there is none of a name.
+// nearestUser suggests a similar user name if err reports that name is unknown.
 func (l *loader) nearestUser(err error, name string) string {
 	near := Nearest(name, slices.Sorted(maps.Keys(l.users)))
 	if near == "" || !strings.HasSuffix(err.Error(), "there is no user "+strconv.Quote(name)) {

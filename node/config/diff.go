@@ -13,14 +13,14 @@ import (
 	"shoal/node"
 )
 
-// Change is an option that has another value than before.
+// Change describes an option whose value has changed.
 type Change struct {
 	Option string
 	// Old and New are the values; both are empty if they are secret, or too long to be shown.
 	Old, New string
 }
 
-// String writes the change like max_payload = 2097152 (was 1048576).
+// String formats the change like max_payload = 2097152 (was 1048576).
 func (c Change) String() string {
 	if c.Old == "" && c.New == "" {
 		return c.Option + " (changed)"
@@ -28,7 +28,7 @@ func (c Change) String() string {
 	return fmt.Sprintf("%s = %s (was %s)", c.Option, c.New, c.Old)
 }
 
-// option is an option with its value. Hidden ones are not shown.
+// option is a named setting. The value of a hidden option is never printed.
 type option struct {
 	name   string
 	value  any
@@ -46,13 +46,13 @@ func Diff(old, new *Settings) []Change {
 		case o.hidden:
 			changes = append(changes, Change{Option: o.name})
 		default:
-			changes = append(changes, Change{o.name, shown(was.value), shown(o.value)})
+			changes = append(changes, Change{o.name, formatValue(was.value), formatValue(o.value)})
 		}
 	}
 	return changes
 }
 
-// options returns everything that can be set, by the name of its key.
+// options returns all settings, named by their keys.
 func (s *Settings) options() []option {
 	o, c := &s.Node, &s.Node.Cluster
 	return slices.Concat(s.webSocketOptions(), []option{
@@ -89,7 +89,7 @@ func (s *Settings) options() []option {
 		{"logtime_utc", s.Log.UTC, false},
 		{"debug", s.Log.Debug, false},
 		{"trace", s.Log.Trace, false},
-		{"http", s.Monitor.where(), false},
+		{"http", s.Monitor.address(), false},
 		{"http_origins", list(s.HTTPOrigins), false},
 		{"prof_port", s.ProfilePort, false},
 		{"pid_file", s.PIDFile, false},
@@ -130,7 +130,7 @@ func (s *Settings) options() []option {
 	})
 }
 
-// webSocketOptions are those for WebSocket clients.
+// webSocketOptions returns the WebSocket settings.
 func (s *Settings) webSocketOptions() []option {
 	w := s.Node.WebSocket
 	if w == nil {
@@ -157,8 +157,8 @@ func (s *Settings) webSocketOptions() []option {
 	}
 }
 
-// where returns m without who has said so.
-func (m Monitor) where() Monitor {
+// address returns m without Optional, so that only the address is compared.
+func (m Monitor) address() Monitor {
 	m.Optional = false
 	return m
 }
@@ -170,7 +170,7 @@ func onOff(on bool) string {
 	return "off"
 }
 
-// list returns texts, of which none at all are always the same.
+// list returns a non-nil copy of texts, so that nil and empty lists compare equal.
 func list(texts []string) []string { return append([]string{}, texts...) }
 
 // urls returns the URLs without credentials.
@@ -184,7 +184,7 @@ func urls(routes []*url.URL) []string {
 	return texts
 }
 
-// credentials returns those that URLs have.
+// credentials returns the URLs that contain credentials.
 func credentials(routes []*url.URL) []string {
 	var texts []string
 	for _, u := range routes {
@@ -195,8 +195,9 @@ func credentials(routes []*url.URL) []string {
 	return texts
 }
 
-// shown returns a value as a file would have it. No value is -, since nothing at all says that it is secret.
-func shown(v any) string {
+// formatValue formats v as in a file. An empty string becomes "-", because empty values in a [Change] mean a
+// secret.
+func formatValue(v any) string {
 	switch v := v.(type) {
 	case string:
 		if v != "" {

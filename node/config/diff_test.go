@@ -34,22 +34,22 @@ func TestDiff(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	if again := Diff(old, old); len(again) > 0 {
-		t.Errorf("the same differs in %v", again)
+		t.Errorf("identical settings differ in %v", again)
 	}
 }
 
-// Whatever can be set can also change.
-func TestDiffKnowsEverything(t *testing.T) {
-	// What is made of other options, or not an option.
+// TestDiffCoversAllFields checks that Diff detects a change of every setting.
+func TestDiffCoversAllFields(t *testing.T) {
+	// These fields are derived from other options, or are not options.
 	derived := []string{"Digest", "keys", "Authenticator", "Logger", "Leave", "KeepGossipKeys", "Optional", "OpenFiles"}
-	served := func() *Settings {
+	withWebSocket := func() *Settings {
 		s := Default()
 		s.Node.WebSocket = &node.WebSocketOptions{}
 		return s
 	}
 	var visit func(field func(*Settings) reflect.Value, name string)
 	visit = func(field func(*Settings) reflect.Value, name string) {
-		changed := served()
+		changed := withWebSocket()
 		v := field(changed)
 		if v.Type() == reflect.TypeFor[*node.WebSocketOptions]() {
 			visit(func(s *Settings) reflect.Value { return field(s).Elem() }, name)
@@ -89,12 +89,12 @@ func TestDiffKnowsEverything(t *testing.T) {
 			}
 			v.SetUint(v.Uint() + 1)
 		}
-		if len(Diff(served(), changed)) == 0 {
+		if len(Diff(withWebSocket(), changed)) == 0 {
 			t.Errorf("a change of %s is not seen", name)
 		}
 	}
 	visit(func(s *Settings) reflect.Value { return reflect.ValueOf(s).Elem() }, "Settings")
-	if len(Diff(Default(), served())) == 0 {
+	if len(Diff(Default(), withWebSocket())) == 0 {
 		t.Error("a new port for WebSocket is not seen")
 	}
 }

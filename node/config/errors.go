@@ -13,7 +13,7 @@ type Position struct {
 	Line, Column int
 }
 
-// String writes the position as compilers do: file:line:column.
+// String formats the position as file:line:column.
 func (p Position) String() string {
 	switch {
 	case p.Line == 0:
@@ -24,7 +24,7 @@ func (p Position) String() string {
 	return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column)
 }
 
-// Error is something that is wrong in a file. It never shows a secret.
+// Error is an error in a configuration file. It never contains a secret.
 type Error struct {
 	Position
 	Text string
@@ -33,10 +33,10 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.String() + ": " + e.Text }
 
-// Errors is all that is wrong in a configuration, in the order of the file.
+// Errors lists all errors in a configuration, in file order.
 type Errors []*Error
 
-// Error implements error, with a line for each.
+// Error returns one line per error.
 func (e Errors) Error() string {
 	lines := make([]string, len(e))
 	for i := range e {
@@ -45,24 +45,24 @@ func (e Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Warning is something that is accepted, but that the operator should know about.
+// Warning describes a setting that is accepted but needs the operator's attention.
 type Warning struct {
 	Position
 	Text string
 }
 
-// String writes the warning like an error.
+// String formats the warning like an error.
 func (w Warning) String() string { return w.Position.String() + ": " + w.Text }
 
-// loader collects what is found while a file is read.
+// loader collects settings, errors and warnings while a file is read.
 type loader struct {
-	settings *Settings
-	ignore   bool // what shoal does not have
-	errors   Errors
-	warnings []Warning
-	users    map[string]Position // by name or nkey
-	known    map[string][]string // that each block may have, by its path
-	defined  map[string]bool     // the keys that may be variables for what is read
+	settings          *Settings
+	ignoreUnsupported bool
+	errors            Errors
+	warnings          []Warning
+	users             map[string]Position // keyed by name or nkey
+	known             map[string][]string // valid keys of each block, by block path
+	defined           map[string]bool     // keys seen so far, which may serve as variables
 }
 
 func newLoader(s *Settings) *loader {
@@ -77,10 +77,10 @@ func (l *loader) warnf(at Position, format string, args ...any) {
 	l.warnings = append(l.warnings, Warning{at, fmt.Sprintf(format, args...)})
 }
 
-// refuse reports something that shoal cannot do, which is an error unless it is to be ignored.
+// refuse records an unsupported feature as an error, or as a warning if ignoreUnsupported is set.
 func (l *loader) refuse(at Position, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if l.ignore {
+	if l.ignoreUnsupported {
 		l.warnf(at, "%s: ignored", text)
 		return
 	}

@@ -5,22 +5,23 @@ import (
 	"regexp"
 )
 
-// ErrInvitation says that an invitation stands where others would see it. It does not show it.
+// ErrInvitation reports an invitation in a setting that is not kept secret. It does not contain the
+// invitation.
 var ErrInvitation = errors.New("that is an invitation, start a server with --invite or SHOAL_INVITE to use it")
 
-// The token of an invitation is one word: shoal, the version of its form, a dash, and base64 for URLs.
+// An invitation token consists of "shoal", a format version, a dash and URL-safe base64.
 var (
 	invitationStart = regexp.MustCompile(`^shoal[0-9]+-`)
-	// Host names may begin like a token, as in shoal1-east.example. But a part of them has 63 bytes at most, and
-	// what is in a token begins with addresses, so that its secrets lie behind that.
+	// A host name may start like a token, as in shoal1-east.example, but a DNS label has at most 63 bytes. A
+	// token starts with addresses, so its secrets come after that length.
 	invitation = regexp.MustCompile(`shoal[0-9]+-[0-9A-Za-z_-]{57,}`)
 )
 
-// IsInvitation reports whether text, which should be an invitation, is meant as one, however damaged.
+// IsInvitation reports whether text starts like an invitation. The rest may be malformed.
 func IsInvitation(text string) bool { return invitationStart.MatchString(text) }
 
-// HasInvitation reports whether there is an invitation anywhere in text.
+// HasInvitation reports whether text contains an invitation.
 func HasInvitation(text string) bool { return invitation.MatchString(text) }
 
-// Invitations returns the invitations in text, which are parts of the same memory.
+// Invitations returns the invitations in text. The results share memory with text.
 func Invitations(text string) []string { return invitation.FindAllString(text, -1) }

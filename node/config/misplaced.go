@@ -7,12 +7,11 @@ import (
 	"github.com/nats-io/nats-server/v2/conf"
 )
 
-// blockNames are the blocks whose keys somebody may write elsewhere; the first is the file itself. Of several that have a
-// key, the first is meant.
+// blockNames lists the blocks to search for a misplaced key, in order of preference. "" is the top level.
 var blockNames = []string{"", "tls", "authorization", "cluster", "cluster.gossip", "cluster.authorization", "websocket"}
 
-// placeOf returns a hint to the block that has a key, or nothing if there is none.
-func placeOf(key string) string {
+// misplacedHint returns a hint that names the block where key is valid, or "" if there is none.
+func misplacedHint(key string) string {
 	values, err := conf.Parse("tls {}, authorization {}, cluster { gossip {}, authorization {} }, websocket {}")
 	if err != nil {
 		return ""
@@ -21,14 +20,14 @@ func placeOf(key string) string {
 	s.keys = make(map[string]Position)
 	l := newLoader(s)
 	file := unwrap(values, Position{})
-	l.server(l.block(&file, "")) // only to see which keys each block asks for
+	l.server(l.block(&file, "")) // a dry run collects the valid keys of each block
 	for _, name := range blockNames {
 		switch {
 		case !slices.Contains(l.known[strings.TrimPrefix(name+".", ".")], key):
 		case name == "":
-			return ", it belongs outside of the braces"
+			return ", it belongs at the top level"
 		default:
-			return ", it belongs into the block " + name
+			return ", it belongs in the block " + name
 		}
 	}
 	return ""

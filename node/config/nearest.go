@@ -2,10 +2,10 @@ package config
 
 import "regexp"
 
-// isWord reports whether a key is like those that there are.
+// isWord reports whether a string has the form of a configuration key.
 var isWord = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]*$`).MatchString
 
-// Nearest returns the name that somebody may have meant who wrote key, or nothing.
+// Nearest returns the name that key is most likely a misspelling of, or "" if none is close.
 func Nearest(key string, names []string) string {
 	best, least := "", max(1, len(key)/3)+1
 	for _, name := range names {
@@ -16,7 +16,8 @@ func Nearest(key string, names []string) string {
 	return best
 }
 
-// distance is the number of bytes to insert, remove or replace, or of neighbours to swap, that make b of a.
+// distance returns the edit distance from a to b. An edit inserts, deletes or replaces a byte, or swaps two
+// adjacent bytes.
 func distance(a, b string) int {
 	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range last {

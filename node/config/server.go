@@ -8,7 +8,7 @@ import (
 	"shoal/node"
 )
 
-// server reads the keys of the file itself.
+// server reads the top-level keys.
 func (l *loader) server(b *block) {
 	b.path = ""
 	s := l.settings
@@ -23,7 +23,7 @@ func (l *loader) server(b *block) {
 	b.flag(&o.ProxyProtocol, "proxy_protocol")
 	b.flag(&o.NoHeaders, "no_header_support")
 	b.limits(o)
-	b.times(o)
+	b.timeouts(o)
 	b.logging(&s.Log, o)
 	b.monitoring(s)
 
@@ -41,9 +41,9 @@ func (l *loader) server(b *block) {
 	b.text(&s.Auth.NoAuthUser, "no_auth_user")
 
 	if len(s.Auth.Users) == 0 {
-		s.Auth.MapCertificates = false // there is nobody to map to
+		s.Auth.MapCertificates = false // there are no users to map to
 	}
-	b.others()
+	b.unusedKeys()
 	b.done()
 	l.admitGuests()
 	l.checkPasswords()
@@ -51,12 +51,12 @@ func (l *loader) server(b *block) {
 	l.checkWebSocketAuth()
 }
 
-// adminSocket reads a path, or off, which the format has as false.
+// adminSocket reads a path or "off", which the parser converts to false.
 func (b *block) adminSocket(s *Settings) {
 	v := b.take("admin_socket")
 	switch {
 	case v == nil:
-	case off(v):
+	case isOff(v):
 		s.AdminSocket = "off"
 	default:
 		s.AdminSocket, _ = b.textOf(v, "admin_socket")
@@ -65,10 +65,10 @@ func (b *block) adminSocket(s *Settings) {
 
 func (b *block) serverName(o *node.Options) {
 	b.text(&o.ServerName, "server_name", "name")
-	b.withoutBlanks("server_name", o.ServerName)
+	b.checkNoSpaces("server_name", o.ServerName)
 }
 
-// metadata reads texts about the server, whose names are up to the operator.
+// metadata reads the operator's free-form key-value pairs.
 func (b *block) metadata(o *node.Options) {
 	v := b.take("server_metadata")
 	if v == nil {
@@ -85,23 +85,23 @@ func (b *block) metadata(o *node.Options) {
 
 func (b *block) limits(o *node.Options) {
 
-	b.number(&o.MaxConnections, -1, most, "max_connections", "max_conn")
+	b.number(&o.MaxConnections, -1, maxNumber, "max_connections", "max_conn")
 	if o.MaxConnections == 0 {
-		b.warnf(b.settings.keys["max_connections"], "max_connections: 0 refuses everybody; leave it out for the default")
+		b.warnf(b.settings.keys["max_connections"], "max_connections: 0 refuses all clients; leave it out for the default")
 		o.MaxConnections = -1
 	}
 	b.limit(&o.MaxSubscriptions, "max_subscriptions", "max_subs")
-	b.number(&o.MaxClosedClients, -1, most, "max_closed_clients")
+	b.number(&o.MaxClosedClients, -1, maxNumber, "max_closed_clients")
 	b.number(&o.MaxSubscriptionTokens, 1, math.MaxUint8, "max_subscription_tokens", "max_sub_tokens")
-	b.number(&o.MaxControlLine, 1, most, "max_control_line")
-	b.number(&o.MaxPayload, 1, most, "max_payload")
+	b.number(&o.MaxControlLine, 1, maxNumber, "max_control_line")
+	b.number(&o.MaxPayload, 1, maxNumber, "max_payload")
 	b.number(&o.MaxPending, 1, math.MaxInt, "max_pending")
 	b.number(&o.PendingBudget, 1, math.MaxInt, "pending_budget")
-	b.number(&o.MaxPingsOut, 1, most, "ping_max")
+	b.number(&o.MaxPingsOut, 1, maxNumber, "ping_max")
 	b.flag(&o.NoFastProducerStall, "no_fast_producer_stall")
 }
 
-func (b *block) times(o *node.Options) {
+func (b *block) timeouts(o *node.Options) {
 	b.duration(&o.PingInterval, false, "ping_interval")
 	b.duration(&o.WriteDeadline, false, "write_deadline")
 	b.duration(&o.LameDuckDuration, false, "lame_duck_duration")
@@ -117,21 +117,21 @@ func (b *block) times(o *node.Options) {
 	b.writeTimeout()
 }
 
-// writeTimeout reads what becomes of a client whose write took too long. shoal closes all of them.
+// writeTimeout reads the policy for write timeouts. shoal supports only closing the connection.
 func (b *block) writeTimeout() {
 	v := b.take("write_timeout")
 	if v == nil {
 		return
 	}
 	if policy, ok := b.textOf(v, "write_timeout"); ok && policy != "default" && policy != "close" {
-		b.refuse(v.at, "%swrite_timeout: shoal knows only default and close, not %q", b.shownPath(), policy)
+		b.refuse(v.at, "%swrite_timeout: shoal supports only default and close, not %q", b.prefix(), policy)
 	}
 }
 
 func (b *block) logging(log *Log, o *node.Options) {
 	b.text(&log.File, "logfile", "log_file")
 	b.number(&log.SizeLimit, 0, math.MaxInt, "logfile_size_limit", "log_size_limit")
-	b.number(&log.MaxFiles, 0, most, "logfile_max_num", "log_max_num")
+	b.number(&log.MaxFiles, 0, maxNumber, "logfile_max_num", "log_max_num")
 	b.flag(&log.Syslog, "syslog")
 	if v := b.take("remote_syslog"); v != nil {
 		if address, ok := b.textOf(v, "remote_syslog"); ok {
@@ -169,8 +169,8 @@ func (b *block) monitoring(s *Settings) {
 	b.port(&s.ProfilePort, 0, "prof_port")
 }
 
-// others takes the keys of what shoal does not have, or does not need.
-func (b *block) others() {
+// unusedKeys consumes the keys that shoal does not support or does not need.
+func (b *block) unusedKeys() {
 	b.unsupported("JetStream", "jetstream")
 	b.unsupported("JetStream", "store_dir", "storedir")
 	b.unsupported("JetStream", "default_js_domain")
@@ -186,10 +186,10 @@ func (b *block) others() {
 	b.unsupported("account resolver", "resolver_pinned_accounts")
 	b.unsupported("OCSP", "ocsp")
 	b.unsupported("OCSP", "ocsp_cache")
-	b.unsupported("proxies that it trusts", "proxies")
-	b.needless("shoal's cache of subjects is always on", "disable_sublist_cache", "no_sublist_cache")
-	b.needless("repeated errors are logged less and less often anyway", "connect_error_reports")
-	b.needless("repeated errors are logged less and less often anyway", "reconnect_error_reports")
-	b.needless("shoal samples no blocking", "prof_block_rate")
-	b.needless("shoal has no such flags", "feature_flags")
+	b.unsupported("trusted proxies", "proxies")
+	b.noEffect("shoal's cache of subjects is always on", "disable_sublist_cache", "no_sublist_cache")
+	b.noEffect("repeated errors are logged less and less often anyway", "connect_error_reports")
+	b.noEffect("repeated errors are logged less and less often anyway", "reconnect_error_reports")
+	b.noEffect("shoal has no block profiling", "prof_block_rate")
+	b.noEffect("shoal has no such flags", "feature_flags")
 }

@@ -13,23 +13,22 @@ import (
 	"github.com/nats-io/nats-server/v2/conf"
 )
 
-// source is a file that is read, or is to be.
+// source is a configuration file. Its text is empty if the file was not found.
 type source struct {
 	text string
-	from Position // where another one includes it
+	from Position // position of the include directive
 }
 
-// sources are the file that is loaded and those that it includes, by their paths.
+// sources holds the main file and its includes, keyed by path.
 type sources map[string]source
 
-// parse reads a file and those that it includes, and returns the values in it, their digest, and what it is to be
-// warned of.
+// parse reads a file with its includes. It returns the values, their digest and any warnings.
 func parse(path string) (_ map[string]any, digest string, warnings []Warning, err error) {
 	files := make(sources)
 	if err := files.read(path, Position{}, nil); err != nil {
 		return nil, "", nil, err
 	}
-	// The parser looks at its stack without asking whether there is something on it.
+	// The parser panics on unbalanced brackets, because it does not check for an empty stack.
 	defer func() {
 		if recover() != nil {
 			err = &Error{Position{File: path}, "its brackets do not match"}
@@ -40,30 +39,29 @@ func parse(path string) (_ map[string]any, digest string, warnings []Warning, er
 		return nil, "", nil, files.syntaxError(path, err)
 	}
 	for path, file := range files {
-		warnings = append(warnings, repeatedKeys(path, file.text)...)
+		warnings = append(warnings, duplicateKeys(path, file.text)...)
 	}
 	return values, digest, warnings, nil
 }
 
-// include is how a file takes in another one.
+// include matches an include directive.
 var include = regexp.MustCompile(`(?m)^(?:[^#/\n]*[\s{;,])?include\s+(?:'([^'\n]+)'|"([^"\n]+)"|([^\s'"#;]+))`)
 
-// longestChain bounds how deep files may include each other.
-const longestChain = 64
+// maxIncludeDepth limits the nesting of includes.
+const maxIncludeDepth = 64
 
-// read keeps a file and those that it includes. It makes sure that none includes itself, which the parser would follow
-// for ever.
-func (s sources) read(path string, from Position, above []string) error {
+// read adds a file and its includes to s. It rejects include cycles, which the parser would follow forever.
+func (s sources) read(path string, from Position, parents []string) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return unreadable(path, from, cause(err))
+		return readError(path, from, cause(err))
 	}
 	text := string(data)
 	s[path] = source{text, from}
 	if strings.HasPrefix(text, "\ufeff") || strings.HasPrefix(text, "\xff\xfe") {
 		return &Error{Position{File: path}, "begins with a byte order mark, as some editors for Windows write it; save it as UTF-8 without BOM"}
 	}
-	above = append(above, filepath.Clean(path))
+	parents = append(parents, filepath.Clean(path))
 	for _, m := range include.FindAllStringSubmatchIndex(text, -1) {
 		var name string
 		for i := 2; i < len(m); i += 2 {
@@ -72,31 +70,31 @@ func (s sources) read(path string, from Position, above []string) error {
 			}
 		}
 		next, at := filepath.Join(filepath.Dir(path), name), Position{File: path, Line: lineOf(text, m[1])}
-		for _, file := range above {
-			if file == next || len(above) == longestChain {
+		for _, file := range parents {
+			if file == next || len(parents) == maxIncludeDepth {
 				return &Error{at, fmt.Sprintf("includes %s, which includes this file again", name)}
 			}
 		}
 		if _, err := os.Stat(next); err != nil {
 			s[next] = source{from: at}
-			continue // it may be the text of something else; the parser knows
+			continue // the match may not be a real directive; the parser decides
 		}
-		if err := s.read(next, at, above); err != nil {
+		if err := s.read(next, at, parents); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// unreadable says that a file cannot be read, and which other one wants it.
-func unreadable(path string, from Position, reason string) error {
+// readError returns the error for an unreadable file, positioned at its include directive if it has one.
+func readError(path string, from Position, reason string) error {
 	if from.File == "" {
 		return &Error{Position{File: path}, "cannot be read: " + reason}
 	}
 	return &Error{from, fmt.Sprintf("includes %s, which cannot be read: %s", path, reason)}
 }
 
-// cause reduces the error of a file operation to its reason: the path is told once already.
+// cause returns the reason for a file error without the path, which the caller already prints.
 func cause(err error) string {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
@@ -105,7 +103,7 @@ func cause(err error) string {
 	return err.Error()
 }
 
-// The complaints of the parser, which has no error types for them, and no position of its own for most.
+// Patterns for the parser's errors, which have no types and mostly no structured position.
 var (
 	inInclude   = regexp.MustCompile(`(?s)^error parsing include file '(.*?)', (.*)$`)
 	atLine      = regexp.MustCompile(`(?s)^Parse error on line (\d+): '(.*)'$`)
@@ -114,8 +112,8 @@ var (
 	incomplete  = regexp.MustCompile(`(?s)^config is invalid \(.*:(\d+):(\d+)\)$`)
 )
 
-// syntaxError says what the parser did not like. The parser shows parts of the file, which may belong to
-// a secret: nothing of that is repeated.
+// syntaxError converts a parser error to an [Error]. It omits quoted parts of the file, because they may
+// belong to a secret.
 func (s sources) syntaxError(path string, err error) error {
 	text := err.Error()
 	for {
@@ -129,15 +127,15 @@ func (s sources) syntaxError(path string, err error) error {
 	number := func(s string) int { n, _ := strconv.Atoi(s); return n }
 	if m := atLine.FindStringSubmatch(text); m != nil {
 		at.Line = number(m[1])
-		return &Error{at, complaint(m[2])}
+		return &Error{at, redactParserError(m[2])}
 	}
 	if m := noVariable.FindStringSubmatch(text); m != nil {
 		at.Line = number(m[2])
-		return &Error{at, s.noVariable(path, m[1])}
+		return &Error{at, s.undefinedVariable(path, m[1])}
 	}
 	if m := badVariable.FindStringSubmatch(text); m != nil {
 		at.Line = number(m[1])
-		return &Error{at, "what the environment has for a variable is not a value"}
+		return &Error{at, "an environment variable has an invalid value"}
 	}
 	if m := incomplete.FindStringSubmatch(text); m != nil {
 		at.Line, at.Column = number(m[1]), number(m[2])
@@ -145,21 +143,22 @@ func (s sources) syntaxError(path string, err error) error {
 	}
 	switch {
 	case strings.Contains(text, "out of the range"):
-		return &Error{at, "a number is too large; a text of digits needs quotes"}
+		return &Error{at, "a number is too large; a string of digits needs quotes"}
 	case strings.HasPrefix(text, "open "), strings.HasPrefix(text, "read "):
-		return unreadable(path, s[path].from, text[strings.LastIndex(text, ": ")+2:])
+		return readError(path, s[path].from, text[strings.LastIndex(text, ": ")+2:])
 	}
 	return &Error{at, "has a value that cannot be read"}
 }
 
-// isConstant reports whether the name of a variable is like those that are used for them, and unlike a password.
-var isConstant = regexp.MustCompile(`^[A-Z][A-Z_]*$`).MatchString
+// isVariableName reports whether a name looks like a conventional variable name and not like a password.
+var isVariableName = regexp.MustCompile(`^[A-Z][A-Z_]*$`).MatchString
 
-// noVariable says that there is no variable of a name, which is shown unless it may be a part of a secret.
-func (s sources) noVariable(path, name string) string {
+// undefinedVariable returns the message for an undefined variable. It omits the name if it may be part of a
+// secret.
+func (s sources) undefinedVariable(path, name string) string {
 	const missing = " is neither defined above nor in the environment"
-	if !isConstant(name) {
-		return "a variable" + missing + "; a text that begins with $ needs quotes"
+	if !isVariableName(name) {
+		return "a variable" + missing + "; a string that begins with $ needs quotes"
 	}
 	var names []string
 	for _, k := range keysOf(s[path].text) {
@@ -171,13 +170,13 @@ func (s sources) noVariable(path, name string) string {
 	return "$" + name + missing
 }
 
-// complaint returns what the parser says without the part of the file that it shows.
-func complaint(text string) string {
+// redactParserError removes quoted file content from a parser message.
+func redactParserError(text string) string {
 	text, _, _ = strings.Cut(text, ", but got")
 	text, _, _ = strings.Cut(text, ". Only the following")
-	for _, shows := range []string{"Invalid escape character", "Expected a digit"} {
-		if strings.HasPrefix(text, shows) {
-			text = shows
+	for _, prefix := range []string{"Invalid escape character", "Expected a digit"} {
+		if strings.HasPrefix(text, prefix) {
+			text = prefix
 		}
 	}
 	text = strings.TrimRight(text, ". ")

@@ -7,10 +7,10 @@ import (
 	"shoal/node/certs"
 )
 
-// fallbackDelay is how long a client may take to begin a handshake if that may come first or not.
+// fallbackDelay is how long the server waits for a client's handshake when handshake_first is auto.
 const fallbackDelay = 50 * time.Millisecond
 
-// tls reads how clients are encrypted.
+// tls reads the TLS settings for clients.
 func (b *block) tls(s *Settings) {
 	s.TLS = b.tlsFiles("tls")
 	b.flag(&s.AllowPlain, "allow_non_tls")
@@ -20,14 +20,14 @@ func (b *block) tls(s *Settings) {
 	}
 }
 
-// tlsFiles reads a block for TLS, nil if it is not there.
+// tlsFiles reads a TLS block. It returns nil if the key is absent.
 func (b *block) tlsFiles(name string) *certs.Files {
 	v := b.take(name)
 	if v == nil {
 		return nil
 	}
 	f := &certs.Files{}
-	t := b.block(v, b.shownPath()+name)
+	t := b.block(v, b.prefix()+name)
 	t.text(&f.CertFile, "cert_file")
 	t.text(&f.KeyFile, "key_file")
 	t.text(&f.CAFile, "ca_file")
@@ -52,20 +52,20 @@ func (b *block) tlsFiles(name string) *certs.Files {
 	t.handshakeFirst(f)
 	t.flag(&f.CheckKnownURLs, "verify_cert_and_check_known_urls")
 	if f.CheckKnownURLs && b.path != "cluster." {
-		t.warnf(b.settings.keys[t.path+"verify_cert_and_check_known_urls"], "%sverify_cert_and_check_known_urls: means verify, only routes are checked", t.shownPath())
+		t.warnf(b.settings.keys[t.path+"verify_cert_and_check_known_urls"], "%sverify_cert_and_check_known_urls: means verify, only routes are checked", t.prefix())
 		f.Verify, f.CheckKnownURLs = true, false
 	}
 	t.unsupported("insecure ciphers", "allow_insecure_cipher_suites")
 	for _, key := range []string{"cert_store", "cert_match_by", "cert_match", "ca_certs_match", "cert_match_skip_invalid"} {
-		t.unsupported("certificates in a store of Windows", key)
+		t.unsupported("support for the Windows certificate store", key)
 	}
 	t.unsupported("OCSP", "ocsp_peer")
 	t.done()
 	return f
 }
 
-// handshakeFirst reads whether the handshake comes before INFO: yes, no, or which time a client has to
-// begin it.
+// handshakeFirst reads whether the handshake precedes INFO. The value is a boolean, auto, or the time to wait
+// for the handshake.
 func (b *block) handshakeFirst(f *certs.Files) {
 	v := b.take("handshake_first", "first", "immediate")
 	if v == nil {
@@ -90,6 +90,6 @@ func (b *block) handshakeFirst(f *certs.Files) {
 			f.HandshakeFirst, f.HandshakeDelay = true, d
 		}
 	default:
-		b.wrong(v, "handshake_first", "true, false, auto or a duration")
+		b.wrongType(v, "handshake_first", "true, false, auto or a duration")
 	}
 }

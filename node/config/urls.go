@@ -12,8 +12,8 @@ import (
 	"shoal/node"
 )
 
-// ClusterURL reads a URL of the form nats://user:password@host:port, of which everything but the host or
-// the port may be missing. Its errors show no password; those of the library would.
+// ClusterURL parses a URL of the form nats://user:password@host:port. Only the host or the port is required.
+// Unlike the errors of net/url, its errors contain no password.
 func ClusterURL(text string) (*url.URL, error) {
 	if HasInvitation(text) {
 		return nil, ErrInvitation
@@ -31,23 +31,23 @@ func ClusterURL(text string) (*url.URL, error) {
 		return nil, fmt.Errorf("%s: is not a URL, write nats://host:%d, and in a user or password %%40 for @, %%2F for / "+
 			"and so on", ShownURL(text), node.DefaultClusterPort)
 	case u.Scheme != "nats" && u.Scheme != "tls" && u.Scheme != "nats-route":
-		return nil, fmt.Errorf("%s: %q is not spoken between servers, write nats://", ShownURL(text), u.Scheme)
+		return nil, fmt.Errorf("%s: %q is not a route scheme, write nats://", ShownURL(text), u.Scheme)
 	case u.Host == "":
 		return nil, fmt.Errorf("%s: has neither host nor port, write nats://host:%d", ShownURL(text), node.DefaultClusterPort)
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return nil, fmt.Errorf("%s: goes on behind the port, write nats://host:%d", ShownURL(text), node.DefaultClusterPort)
+		return nil, fmt.Errorf("%s: has extra text after the port, write nats://host:%d", ShownURL(text), node.DefaultClusterPort)
 	}
 	return u, nil
 }
 
-// anyPort stands for port -1 in a URL, since those of Go know no negative ones.
+// anyPort replaces port -1 in a URL, because net/url rejects negative ports.
 const anyPort = "0"
 
-// HasRandomPort reports whether a URL that somebody typed ends with port -1.
+// HasRandomPort reports whether an unparsed URL ends with port -1.
 func HasRandomPort(text string) bool { return strings.HasSuffix(strings.TrimSuffix(text, "/"), ":-1") }
 
-// ListenPort returns the port of u, which [ClusterURL] has made of text, or the default one. It may be
-// [node.RandomPort].
+// ListenPort returns the port of u, or the default cluster port. u must be the result of [ClusterURL] for
+// text. The port may be [node.RandomPort].
 func ListenPort(u *url.URL, text string) (int, error) {
 	if u.Port() == anyPort && HasRandomPort(text) {
 		return node.RandomPort, nil
@@ -88,7 +88,7 @@ func RouteURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// CheckJoin says why text is not the address of a server to join, if so.
+// CheckJoin returns an error if text is not a valid join address.
 func CheckJoin(text string) error {
 	if HasInvitation(text) {
 		return ErrInvitation
@@ -101,14 +101,14 @@ func CheckJoin(text string) error {
 	}
 	full := text
 	if ip := net.ParseIP(strings.Trim(text, "[]")); ip != nil && ip.To4() == nil {
-		full = "[" + ip.String() + "]" // an address of IPv6 needs no brackets as long as it has no port
+		full = "[" + ip.String() + "]" // an IPv6 address without a port may omit the brackets
 	}
 	u, err := ClusterURL(full)
 	switch {
 	case err != nil:
 		return err
 	case u.User != nil:
-		return fmt.Errorf("%s: takes no user and password, they are those of the cluster", ShownURL(text))
+		return fmt.Errorf("%s: takes no user and password, the cluster's credentials are used", ShownURL(text))
 	case !hasHost(u):
 		return fmt.Errorf("%s: has no host, write host or host:%d", ShownURL(text), node.DefaultClusterPort)
 	}
@@ -118,7 +118,7 @@ func CheckJoin(text string) error {
 	return nil
 }
 
-// ShownURL returns a URL that somebody typed as it may appear in an error: without user and password.
+// ShownURL quotes an unparsed URL for an error message, with user and password masked.
 func ShownURL(text string) string {
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// value is a value of a file, and where it is: for the value of a key, where the key is.
+// value is a parsed value with its position. The value of a key has the position of the key.
 type value struct {
 	data any // string, bool, int64, float64, time.Time, []value or []entry
 	at   Position
@@ -16,10 +16,10 @@ type value struct {
 type entry struct {
 	key string
 	value
-	variable bool // other places refer to it, so it need not mean anything itself
+	variable bool // used as a variable, so it need not be a known key
 }
 
-// token is how the parser wraps a value.
+// token is the parser's wrapper around a value.
 type token interface {
 	Value() any
 	Line() int
@@ -28,8 +28,8 @@ type token interface {
 	IsUsedVariable() bool
 }
 
-// unwrap makes what the parser returns into a value. What comes from the environment has no position of
-// its own, and gets that of what it is in.
+// unwrap converts the parser's result to a value. Data from the environment has no position and inherits the
+// enclosing one.
 func unwrap(data any, at Position) value {
 	if t, ok := data.(token); ok {
 		column := t.Position()
@@ -44,7 +44,7 @@ func unwrap(data any, at Position) value {
 		for i := range d {
 			list[i] = unwrap(d[i], at)
 			if in, ok := list[i].data.([]entry); ok && len(in) > 0 {
-				list[i].at = in[0].at // the parser has the end of a block that has no key
+				list[i].at = in[0].at // the parser positions a block without a key at its end
 			}
 		}
 		return value{list, at}
@@ -65,11 +65,11 @@ func unwrap(data any, at Position) value {
 	return value{data, at}
 }
 
-// kind says what a value is. It does not show it, since it may be a secret.
+// kind describes the type of v for an error message. It omits the content, which may be a secret.
 func (v *value) kind() string {
 	switch v.data.(type) {
 	case string:
-		return "a text"
+		return "a string"
 	case bool:
 		return "true or false"
 	case int64:
@@ -86,7 +86,7 @@ func (v *value) kind() string {
 	return "nothing"
 }
 
-// list returns the values of a list; anything else is a list of itself.
+// list returns the elements of a list. Any other value becomes a list of one element.
 func (v *value) list() []value {
 	if list, ok := v.data.([]value); ok {
 		return list
@@ -94,7 +94,7 @@ func (v *value) list() []value {
 	return []value{*v}
 }
 
-// equals reports whether two values say the same, wherever they are.
+// equals reports whether two values are equal, ignoring their positions.
 func (v *value) equals(other *value) bool {
 	switch d := v.data.(type) {
 	case []value:

@@ -7,26 +7,26 @@ import (
 	"shoal/node/auth"
 )
 
-// WebSocketAuth is what makes WebSocket clients log in otherwise than the rest.
+// WebSocketAuth overrides the authentication settings for WebSocket clients.
 type WebSocketAuth struct {
-	User, Password, Token string // the only ones that count, if they are not empty
-	NoAuthUser            string // who is a client that presents nothing
+	User, Password, Token string // if set, the only accepted credentials
+	NoAuthUser            string // the user for clients without credentials
 }
 
-// For returns who may connect over WebSocket, where all is who may otherwise, and certificates name the
-// users or not.
-func (a WebSocketAuth) For(all auth.Config, mapped bool) auth.Config {
+// For returns the WebSocket configuration for the general configuration base. mapped says whether
+// certificates identify the users.
+func (a WebSocketAuth) For(base auth.Config, mapped bool) auth.Config {
 	if a.User != "" || a.Token != "" {
 		return auth.Config{User: a.User, Password: a.Password, Token: a.Token}
 	}
-	all.MapCertificates = mapped && len(all.Users) > 0
+	base.MapCertificates = mapped && len(base.Users) > 0
 	if a.NoAuthUser != "" {
-		all.NoAuthUser = a.NoAuthUser
+		base.NoAuthUser = a.NoAuthUser
 	}
-	return all
+	return base
 }
 
-// webSocket reads how clients are served over WebSocket.
+// webSocket reads the websocket block.
 func (b *block) webSocket(s *Settings) {
 	v := b.take("websocket", "ws")
 	if v == nil {
@@ -55,14 +55,14 @@ func (b *block) webSocket(s *Settings) {
 	case o.Port != 0:
 		s.Node.WebSocket = o
 	case w.has("port", "listen"):
-		w.warnf(v.at, "websocket: port 0 is none, so nobody is served over WebSocket")
+		w.warnf(v.at, "websocket: port 0 disables WebSocket")
 		s.WebSocketTLS, s.WebSocketAuth = nil, WebSocketAuth{}
 	default:
 		w.errorf(v.at, "websocket: needs a port, such as 8080")
 	}
 }
 
-// headers reads what is added to the answer that opens a connection.
+// headers reads the extra headers of the upgrade response.
 func (b *block) headers(o *node.WebSocketOptions) {
 	v := b.take("headers")
 	if v == nil {
@@ -78,7 +78,7 @@ func (b *block) headers(o *node.WebSocketOptions) {
 	h.done()
 }
 
-// webSocketAuthorization reads what WebSocket clients have to give in place of what others have to.
+// webSocketAuthorization reads the separate credentials of WebSocket clients.
 func (b *block) webSocketAuthorization(s *Settings, o *node.WebSocketOptions) {
 	v := b.take("authorization", "authentication")
 	if v == nil {
@@ -90,16 +90,16 @@ func (b *block) webSocketAuthorization(s *Settings, o *node.WebSocketOptions) {
 	a.authTimeout(&o.AuthTimeout)
 	a.done()
 	switch {
-	case a.isHalf(c.User, c.Password):
+	case a.isIncomplete(c.User, c.Password):
 		a.errorf(v.at, "websocket.authorization: needs both a user and a password, or neither")
 	case c.User != "" && c.Token != "":
-		a.errorf(v.at, "websocket.authorization: a token replaces user and password, use either")
+		a.errorf(v.at, "websocket.authorization: a token replaces user and password, use only one of them")
 	case (c.User != "" || c.Token != "") && c.NoAuthUser != "":
-		a.errorf(v.at, "websocket.authorization: goes with no list of users, and so not with no_auth_user")
+		a.errorf(v.at, "websocket.authorization: cannot be combined with no_auth_user, which needs a list of users")
 	}
 }
 
-// checkWebSocketAuth makes sure that who may connect over WebSocket makes sense with who may otherwise.
+// checkWebSocketAuth checks that the WebSocket authentication is consistent with the general settings.
 func (l *loader) checkWebSocketAuth() {
 	s := l.settings
 	a := s.WebSocketAuth
@@ -111,7 +111,7 @@ func (l *loader) checkWebSocketAuth() {
 	case a.NoAuthUser != "":
 		at = s.keys["websocket.no_auth_user"]
 	case len(s.Auth.Users) > 0:
-		l.errorf(at, "websocket.authorization: there is a list of users, who may connect over WebSocket as well; use either")
+		l.errorf(at, "websocket.authorization: cannot be combined with a list of users, which also applies to WebSocket")
 		return
 	}
 	if err := a.For(s.Auth, false).Validate(); err != nil {
