@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"shoal/node/certs/certtest"
+	"shoal/node/transport/memnet"
 )
 
 // tcpPair returns the two ends of a TCP connection.
@@ -71,4 +72,19 @@ func serverTLS(t testing.TB) *TLSOptions {
 		t.Fatal(err)
 	}
 	return &TLSOptions{Timeout: time.Minute, Config: func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{cert}} }}
+}
+
+// pairFunc returns the two ends of a new connection.
+type pairFunc func(testing.TB) (a, b net.Conn)
+
+func memoryPair(t testing.TB) (a, b net.Conn) {
+	a, b = memnet.Pipe()
+	t.Cleanup(func() { a.Close(); b.Close() })
+	return a, b
+}
+
+// onEachNetwork runs a test on real sockets and in memory.
+func onEachNetwork(t *testing.T, test func(*testing.T, pairFunc)) {
+	t.Run("tcp", func(t *testing.T) { test(t, tcpPair) })
+	t.Run("memory", func(t *testing.T) { test(t, memoryPair) })
 }

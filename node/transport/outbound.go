@@ -278,7 +278,7 @@ func (c *Conn) drain() {
 	for {
 		o.mu.Lock()
 		if len(o.queue) == 0 && !c.sock.behind() {
-			if c.sock.raw != nil || c.sock.frames != nil {
+			if c.sock.canPoll || c.sock.frames != nil {
 				// A deadline that passes later would spoil the next direct write.
 				c.sock.nc.SetWriteDeadline(time.Time{})
 			}

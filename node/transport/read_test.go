@@ -8,9 +8,11 @@ import (
 )
 
 // TestHear has what has come already cost a client nothing of the time for which it is heard when its node stops.
-func TestHear(t *testing.T) {
+func TestHear(t *testing.T) { onEachNetwork(t, testHear) }
+
+func testHear(t *testing.T, pair pairFunc) {
 	for _, secure := range []bool{false, true} {
-		ours, theirs := tcpPair(t)
+		ours, theirs := pair(t)
 		c := open(t, ours)
 		if secure {
 			s := tls.Client(theirs, &tls.Config{InsecureSkipVerify: true})

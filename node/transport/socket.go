@@ -28,6 +28,7 @@ type socket struct {
 	readErr   error
 	streak    int  // reads since the last wait
 	hasty     bool // reads do not wait
+	canPoll   bool // nc is a kernel socket or pollable; never changes
 	writeTo   func(fd uintptr) bool
 	unwritten []byte
 	writeErr  error
@@ -36,9 +37,10 @@ type socket struct {
 func (s *socket) init(nc net.Conn) {
 	s.nc = nc
 	s.frames, _ = nc.(*frames)
+	_, s.canPoll = nc.(pollable)
 	if sc, ok := nc.(syscall.Conn); ok {
 		if raw, err := sc.SyscallConn(); err == nil {
-			s.raw = raw
+			s.raw, s.canPoll = raw, true
 			s.readFrom = s.rawRead
 			s.writeTo = s.rawWrite
 		}
@@ -55,6 +57,8 @@ func (s *socket) read(into func() []byte, idle func()) (int, error) {
 		return s.tls.read(into, idle)
 	case s.frames != nil:
 		return s.frames.read(into, idle)
+	case s.raw == nil && s.canPoll:
+		return s.readPollable(s.nc.(pollable), into, idle)
 	case s.raw == nil:
 		return s.nc.Read(into())
 	}
@@ -99,7 +103,7 @@ func (s *socket) rawRead(fd uintptr) bool {
 // that is possible: some streams can only wait.
 func (s *socket) wait(yes bool) bool {
 	switch {
-	case s.codec != nil || s.raw == nil:
+	case s.codec != nil || !s.canPoll:
 		return false
 	case s.tls != nil:
 		return s.tls.wire.wait(yes)
@@ -129,10 +133,12 @@ func announcedRead(fd uintptr, b []byte) (int, error) { return syscall.Read(int(
 // error if the socket is full, and 0 for a stream that can only block.
 func (s *socket) tryWrite(b []byte) (int, error) {
 	switch {
-	case s.raw == nil || s.codec != nil:
+	case !s.canPoll || s.codec != nil:
 		return 0, nil
 	case s.tls != nil:
 		return s.tls.tryWrite(b)
+	case s.raw == nil:
+		return s.nc.(pollable).TryWrite(b)
 	}
 	s.unwritten, s.writeErr = b, nil
 	if err := s.raw.Write(s.writeTo); err != nil {
