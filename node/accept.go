@@ -38,29 +38,31 @@ func (n *Node) greet(c *client, t *TLSOptions) {
 	}
 	if refused != nil {
 		c.End(refused)
-		n.engine.Goroutines.Go(c.conn.serve)
+		n.engine.Goroutines.Go(func() { c.Serve(nil) })
 		return
 	}
 	go func() {
 		defer n.engine.Goroutines.Done() // clients.add has counted it
-		if c.awaitsProxy.Load() {
-			if err := c.guard(c.readProxyHeader); err != nil {
-				c.conclude(err)
-				return
-			}
-			c.awaitsProxy.Store(false)
-			c.node.clients.relocate(c)
-			c.early = t == nil && len(c.Unread()) > 0
-		}
-		if t != nil {
-			if err := c.guard(func() error { return c.agree(t) }); err != nil {
-				c.conclude(err)
-				return
-			}
-		}
-		c.begin()
-		c.conn.serve()
+		c.Serve(func() error { return c.handshake(t) })
 	}()
+}
+
+// handshake reads the header of a proxy and agrees on TLS, where these are configured.
+func (c *client) handshake(t *TLSOptions) error {
+	if c.awaitsProxy.Load() {
+		if err := c.readProxyHeader(); err != nil {
+			return err
+		}
+		c.awaitsProxy.Store(false)
+		c.node.clients.relocate(c)
+	}
+	if t != nil {
+		if err := c.agree(t); err != nil {
+			return err
+		}
+	}
+	c.begin()
+	return nil
 }
 
 // sendInfo sends the first INFO.
@@ -84,11 +86,14 @@ func (n *Node) newClient(nc net.Conn) *client { return n.newClientBy(nc, nil) }
 
 // newClientBy is newClient for one that has come by web.
 func (n *Node) newClientBy(nc net.Conn, web *webRequest) *client {
-	c := &client{options: wire.DefaultConnect, web: web, presumed: true}
-	c.conn.init(n, nc, n.lastID.Add(1), c, &n.limits.client)
+	c := &client{node: n, options: wire.DefaultConnect, web: web, presumed: true}
+	if web != nil {
+		c.Via = web.forwarded
+	}
+	c.Open(n.broker, nc, c)
 	c.begins()
 	n.totalConnections.Add(1)
-	c.log(slog.LevelDebug, c.kind()+" connection created")
+	c.Log(slog.LevelDebug, c.kind()+" connection created")
 	return c
 }
 
@@ -96,9 +101,8 @@ func (n *Node) newClientBy(nc net.Conn, web *webRequest) *client {
 func (c *client) begin() {
 	n := c.node
 	c.ping.Fire, c.login.Fire = c.checkPing, c.checkLogin
-	changing := &n.accounts.changing
-	changing.RLock()
-	defer changing.RUnlock()
+	n.broker.BlockReload()
+	defer n.broker.UnblockReload()
 	opts := n.options()
 	c.EndUnpinned(c.tlsOptions(opts)) // a reload may have come during the handshake
 	c.presume(opts)
@@ -117,13 +121,15 @@ func (n *Node) InProcessConn() (net.Conn, error) {
 	c := n.newClient(ours)
 	c.inProcess = true
 	if refused := n.clients.add(c); refused != nil {
+		c.Cut(refused)
+		c.Serve(nil)
 		return nil, refused
 	}
 	c.sendInfo()
 	c.begin()
 	go func() {
 		defer n.engine.Goroutines.Done() // clients.add has counted it
-		c.conn.serve()
+		c.Serve(nil)
 	}()
 	return theirs, nil
 }
@@ -133,7 +139,7 @@ func (n *Node) acceptRoutes(ctx context.Context) {
 	n.routeDoor.Run(ctx, n.engine.WithSpareFile(n.routeListener), n.log, "peer", func(nc net.Conn) {
 		r := n.newRoute(nc, nil)
 		if !n.routes.add(r) {
-			nc.Close()
+			r.discard()
 			return
 		}
 		if n.engine.OutOfFiles() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 // TestAccepting looks at what the node says of a limit that is reached, and that clients leave.
@@ -15,13 +16,13 @@ func TestAccepting(t *testing.T) {
 	if !n.Accepting() {
 		t.Error("an empty node has no room")
 	}
-	p := dial(t, n, quiet)
-	p.sync()
+	p := dial(t, n, wiretest.ConnectQuiet)
+	p.Sync()
 	if n.Accepting() {
 		t.Error("there is room beside as many clients as may be")
 	}
-	p.nc.Close()
-	eventually(t, "there is room again", n.Accepting)
+	p.Conn.Close()
+	wiretest.Eventually(t, "there is room again", n.Accepting)
 }
 
 // TestSentAway looks at the bytes that a client gets that comes in vain: INFO has to end in such a way that no library
@@ -39,7 +40,7 @@ func TestSentAway(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := startNode(t, tt.options, tt.tune)
 			nc := dialFrom(t, n, "127.0.0.1")
-			nc.SetReadDeadline(time.Now().Add(patience))
+			nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 			got, err := io.ReadAll(nc)
 			if err != nil {
 				t.Fatal(err)

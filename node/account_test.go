@@ -3,12 +3,13 @@ package node
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"shoal/node/auth"
-	"shoal/subjects"
+	"shoal/node/pubsub"
+	"shoal/wire/wiretest"
 )
 
 // tenants are the accounts of the tests: A exports to B, of which C knows nothing.
@@ -64,26 +65,26 @@ func startTenants(t *testing.T) *Node {
 var roundTrip = regexp.MustCompile(`,"rtt":[0-9]+`)
 
 // requested reads a request of account B and returns the subject that is to be replied to.
-func (p *peer) requested(subject, sid, payload string) (reply string) {
-	p.t.Helper()
-	return p.requestedWith(subject, sid, `NATS/1.0|Nats-Request-Info: {"acc":"B"}||`+payload)
+func requested(p *wiretest.Conn, subject, sid, payload string) (reply string) {
+	p.T.Helper()
+	return requestedWith(p, subject, sid, `NATS/1.0|Nats-Request-Info: {"acc":"B"}||`+payload)
 }
 
 // requestedWith is requested for a message with headers, whose lines end with | instead of CRLF.
-func (p *peer) requestedWith(subject, sid, want string) (reply string) {
-	p.t.Helper()
+func requestedWith(p *wiretest.Conn, subject, sid, want string) (reply string) {
+	p.T.Helper()
 	var header, size int
-	line := p.line()
+	line := p.Line()
 	if _, err := fmt.Sscanf(line, "HMSG "+subject+" "+sid+" %s %d %d", &reply, &header, &size); err != nil {
-		p.t.Fatalf("got %q", line)
+		p.T.Fatalf("got %q", line)
 	}
-	got := p.read(size + 2)
+	got := p.Read(size + 2)
 	if end := strings.Index(got, "\r\n\r\n") + 4; end != header {
-		p.t.Fatalf("the headers are said to end at %d in %q", header, got)
+		p.T.Fatalf("the headers are said to end at %d in %q", header, got)
 	}
 	got = strings.TrimSuffix(strings.ReplaceAll(roundTrip.ReplaceAllString(got, ""), "\r\n", "|"), "|")
 	if got != want {
-		p.t.Fatalf("got %q, want %q", got, want)
+		p.T.Fatalf("got %q, want %q", got, want)
 	}
 	return reply
 }
@@ -92,10 +93,10 @@ func TestAccountsAreApart(t *testing.T) {
 	n := startTenants(t)
 	for _, user := range []string{"B", "C", "$G"} {
 		s := dial(t, n, as(user)+"SUB > 1\r\n")
-		s.sync()
+		s.Sync()
 		p := dial(t, n, as("A")+"PUB x 2\r\nhi\r\n")
-		p.sync()
-		s.sync()
+		p.Sync()
+		s.Sync()
 	}
 }
 
@@ -113,64 +114,64 @@ func TestStreamImport(t *testing.T) {
 	} {
 		t.Run(tt.sub, func(t *testing.T) {
 			s := dial(t, n, as("B")+"SUB "+tt.sub+" 7\r\n")
-			s.sync()
+			s.Sync()
 			for range 3 { // the later ones are remembered
-				p.send("PUB " + tt.pub + " 2\r\nhi\r\n")
-				p.sync()
+				p.Send("PUB " + tt.pub + " 2\r\nhi\r\n")
+				p.Sync()
 				if tt.want != "" {
-					s.want(message(tt.want, "7", "hi"))
+					s.Want(wiretest.Msg(tt.want, "7", "hi"))
 				}
 			}
-			s.send("UNSUB 7\r\n")
-			s.sync()
-			p.send("PUB " + tt.pub + " 2\r\nhi\r\n")
-			p.sync()
-			s.sync()
+			s.Send("UNSUB 7\r\n")
+			s.Sync()
+			p.Send("PUB " + tt.pub + " 2\r\nhi\r\n")
+			p.Sync()
+			s.Sync()
 		})
 	}
-	if left := n.accounts.len(); left != 0 {
-		eventually(t, "nothing is left", func() bool { return n.accounts.len() == 0 })
+	if left := n.Index("").Subscriptions; left != 0 {
+		wiretest.Eventually(t, "nothing is left", func() bool { return n.Index("").Subscriptions == 0 })
 	}
 }
 
 func TestStreamImportLimit(t *testing.T) {
 	n := startTenants(t)
 	s := dial(t, n, as("B")+"SUB from.a.news.x q 7\r\nUNSUB 7 2\r\n")
-	s.sync()
+	s.Sync()
 	p := dial(t, n, as("A")+strings.Repeat("PUB news.x 2\r\nhi\r\n", 5))
-	p.sync()
-	s.want(message("from.a.news.x", "7", "hi") + message("from.a.news.x", "7", "hi"))
-	s.sync()
-	eventually(t, "the subscription has ended", func() bool { return n.accounts.len() == 0 })
+	p.Sync()
+	s.Want(wiretest.Msg("from.a.news.x", "7", "hi") + wiretest.Msg("from.a.news.x", "7", "hi"))
+	s.Sync()
+	wiretest.Eventually(t, "the subscription has ended", func() bool { return n.Index("").Subscriptions == 0 })
 }
 
 func TestServiceImport(t *testing.T) {
 	n := startTenants(t)
 	service := dial(t, n, as("A")+"SUB help 1\r\nSUB list.* 2\r\n")
-	service.sync()
+	service.Sync()
 	client := dial(t, n, as("B")+"SUB inbox.* 9\r\n")
-	client.sync()
+	client.Sync()
 	for i := range 3 {
-		client.send(fmt.Sprintf("PUB a.help inbox.%d 2\r\nhi\r\n", i))
-		reply := service.requested("help", "1", "hi")
+		client.Send(fmt.Sprintf("PUB a.help inbox.%d 2\r\nhi\r\n", i))
+		reply := requested(service, "help", "1", "hi")
 		if !strings.HasPrefix(reply, "_R_.") {
 			t.Fatalf("the service is to reply to %q", reply)
 		}
-		service.send("PUB " + reply + " 2\r\nok\r\n")
-		client.want(message(fmt.Sprintf("inbox.%d", i), "9", "ok"))
-		service.send("PUB " + reply + " 2\r\nno\r\n") // one is enough
-		service.sync()
-		client.sync()
+		service.Send("PUB " + reply + " 2\r\nok\r\n")
+		client.Want(wiretest.Msg(fmt.Sprintf("inbox.%d", i), "9", "ok"))
+		service.Send("PUB " + reply + " 2\r\nno\r\n") // one is enough
+		service.Sync()
+		client.Sync()
 	}
-	client.send("PUB list.x inbox.s 2\r\nhi\r\n")
-	reply := service.requested("list.x", "2", "hi")
+	client.Send("PUB list.x inbox.s 2\r\nhi\r\n")
+	reply := requested(service, "list.x", "2", "hi")
 	for range 3 {
-		service.send("PUB " + reply + " 2\r\nok\r\n")
-		client.want(message("inbox.s", "9", "ok"))
+		service.Send("PUB " + reply + " 2\r\nok\r\n")
+		client.Want(wiretest.Msg("inbox.s", "9", "ok"))
 	}
-	client.send("PUB gone inbox.m 2\r\nhi\r\n")
-	service.send("PUB " + service.requested("help", "1", "hi") + " 2\r\nok\r\n")
-	client.want(message("inbox.m", "9", "ok"))
+	client.Send("PUB gone inbox.m 2\r\nhi\r\n")
+	service.Send("PUB " + requested(service, "help", "1", "hi") + " 2\r\nok\r\n")
+	client.Want(wiretest.Msg("inbox.m", "9", "ok"))
 }
 
 // TestRequestInfo sends headers along, of which those must not reach the service that only a server may
@@ -178,9 +179,9 @@ func TestServiceImport(t *testing.T) {
 func TestRequestInfo(t *testing.T) {
 	n := startTenants(t)
 	service := dial(t, n, as("A")+"SUB help 1\r\n")
-	service.sync()
+	service.Sync()
 	plain := dial(t, n, `CONNECT {"verbose":false,"user":"A"}`+"\r\nSUB help 1\r\n")
-	plain.sync()
+	plain.Sync()
 	client := dial(t, n, as("B"))
 	for _, tt := range []struct{ sent, want string }{
 		{"NATS/1.0||", ""},
@@ -191,12 +192,12 @@ func TestRequestInfo(t *testing.T) {
 		{"", ""},
 	} {
 		header := strings.ReplaceAll(tt.sent, "|", "\r\n")
-		client.send(fmt.Sprintf("HPUB a.help r %d %d\r\n%shi\r\n", len(header), len(header)+2, header))
-		service.requestedWith("help", "1", "NATS/1.0|"+tt.want+`Nats-Request-Info: {"acc":"B"}||hi`)
-		if line := plain.line(); !strings.HasPrefix(line, "MSG help 1 _R_.") || !strings.HasSuffix(line, " 2") {
+		client.Send(fmt.Sprintf("HPUB a.help r %d %d\r\n%shi\r\n", len(header), len(header)+2, header))
+		requestedWith(service, "help", "1", "NATS/1.0|"+tt.want+`Nats-Request-Info: {"acc":"B"}||hi`)
+		if line := plain.Line(); !strings.HasPrefix(line, "MSG help 1 _R_.") || !strings.HasSuffix(line, " 2") {
 			t.Errorf("without headers, the request is %q", line)
 		}
-		plain.want("hi\r\n")
+		plain.Want("hi\r\n")
 	}
 }
 
@@ -207,52 +208,52 @@ func TestRequestInfoThroughAccounts(t *testing.T) {
 		{Name: "C", Imports: []Import{{Account: "B", Subject: "b", Service: true}}},
 	}})
 	service := dial(t, n, as("A")+"SUB a 1\r\n")
-	service.sync()
-	dial(t, n, as("C")+"PUB b r 2\r\nhi\r\n").sync()
-	service.requestedWith("a", "1", `NATS/1.0|Nats-Request-Info: {"acc":"C","svc":"B"}||hi`)
+	service.Sync()
+	dial(t, n, as("C")+"PUB b r 2\r\nhi\r\n").Sync()
+	requestedWith(service, "a", "1", `NATS/1.0|Nats-Request-Info: {"acc":"C","svc":"B"}||hi`)
 }
 
 // TestAnswersThatEnd has services answer in several parts, of which an empty one is the last.
 func TestAnswersThatEnd(t *testing.T) {
 	n := startTenants(t)
 	service := dial(t, n, as("A")+"SUB list.* 1\r\n")
-	service.sync()
+	service.Sync()
 	client := dial(t, n, as("B")+"SUB r 9\r\nPUB list.x r 2\r\nhi\r\n")
-	reply := service.requested("list.x", "1", "hi")
-	service.send(fmt.Sprintf("PUB %[1]s 2\r\n1 \r\nPUB %[1]s 2\r\n2 \r\nPUB %[1]s 0\r\n\r\nPUB %[1]s 2\r\nno\r\n", reply))
-	client.want(message("r", "9", "1 ") + message("r", "9", "2 ") + message("r", "9", ""))
-	service.sync()
-	client.sync()
+	reply := requested(service, "list.x", "1", "hi")
+	service.Send(fmt.Sprintf("PUB %[1]s 2\r\n1 \r\nPUB %[1]s 2\r\n2 \r\nPUB %[1]s 0\r\n\r\nPUB %[1]s 2\r\nno\r\n", reply))
+	client.Want(wiretest.Msg("r", "9", "1 ") + wiretest.Msg("r", "9", "2 ") + wiretest.Msg("r", "9", ""))
+	service.Sync()
+	client.Sync()
 
-	client.send("UNSUB 9\r\nPUB list.x r 2\r\nhi\r\n")
-	reply = service.requested("list.x", "1", "hi")
-	service.send(fmt.Sprintf("PUB %s 2\r\nno\r\n", reply)) // reaches nobody, so that is the end as well
-	service.sync()
-	client.send("SUB r 9\r\n")
-	client.sync()
-	service.send(fmt.Sprintf("PUB %s 2\r\nno\r\n", reply))
-	service.sync()
-	client.sync()
+	client.Send("UNSUB 9\r\nPUB list.x r 2\r\nhi\r\n")
+	reply = requested(service, "list.x", "1", "hi")
+	service.Send(fmt.Sprintf("PUB %s 2\r\nno\r\n", reply)) // reaches nobody, so that is the end as well
+	service.Sync()
+	client.Send("SUB r 9\r\n")
+	client.Sync()
+	service.Send(fmt.Sprintf("PUB %s 2\r\nno\r\n", reply))
+	service.Sync()
+	client.Sync()
 }
 
 // TestAnswerThatAsks has a service ask back.
 func TestAnswerThatAsks(t *testing.T) {
 	n := startTenants(t)
 	service := dial(t, n, as("A")+"SUB help 1\r\nSUB more 2\r\n")
-	service.sync()
+	service.Sync()
 	client := dial(t, n, as("B")+"SUB r 9\r\nPUB a.help r 2\r\nhi\r\n")
-	service.send("PUB " + service.requested("help", "1", "hi") + " more 5\r\nwhat?\r\n")
+	service.Send("PUB " + requested(service, "help", "1", "hi") + " more 5\r\nwhat?\r\n")
 	var back string
-	if _, err := fmt.Sscanf(client.line(), "MSG r 9 %s 5", &back); err != nil || !strings.HasPrefix(back, "_R_.") {
+	if _, err := fmt.Sscanf(client.Line(), "MSG r 9 %s 5", &back); err != nil || !strings.HasPrefix(back, "_R_.") {
 		t.Fatalf("who asks is to answer to %q", back)
 	}
-	client.want("what?\r\n")
-	client.send(fmt.Sprintf("PUB %[1]s 4\r\nthat\r\nPUB %[1]s 2\r\nno\r\n", back))
-	service.want(message("more", "2", "that"))
-	client.sync()
-	service.sync()
-	dial(t, n, as("B")+"PUB more 2\r\nno\r\n").sync()
-	service.sync()
+	client.Want("what?\r\n")
+	client.Send(fmt.Sprintf("PUB %[1]s 4\r\nthat\r\nPUB %[1]s 2\r\nno\r\n", back))
+	service.Want(wiretest.Msg("more", "2", "that"))
+	client.Sync()
+	service.Sync()
+	dial(t, n, as("B")+"PUB more 2\r\nno\r\n").Sync()
+	service.Sync()
 }
 
 // TestMappingOfExporter has a service under a subject that its account replaces.
@@ -266,59 +267,30 @@ func TestMappingOfExporter(t *testing.T) {
 		{Name: "B", Imports: []Import{{Account: "A", Subject: "old.*", Service: true}}},
 	}})
 	service := dial(t, n, as("A")+"SUB > 1\r\n")
-	service.sync()
-	dial(t, n, as("B")+"PUB old.x r 2\r\nhi\r\n").sync()
-	service.requested("new.x", "1", "hi")
-	service.sync()
+	service.Sync()
+	dial(t, n, as("B")+"PUB old.x r 2\r\nhi\r\n").Sync()
+	requested(service, "new.x", "1", "hi")
+	service.Sync()
 }
 
 func TestServiceImportWithoutService(t *testing.T) {
 	n := startTenants(t)
 	client := dial(t, n, as("B")+"SUB inbox.* 9\r\nPUB a.help inbox.1 2\r\nhi\r\n")
 	header := "NATS/1.0 503\r\nNats-Subject: a.help\r\n\r\n"
-	client.want(fmt.Sprintf("HMSG inbox.1 9 %d %d\r\n%s\r\n", len(header), len(header), header))
-	replies := &n.accounts.get("A").replies
-	replies.mu.Lock()
-	defer replies.mu.Unlock()
-	if owed := len(replies.owed); owed != 0 {
+	client.Want(fmt.Sprintf("HMSG inbox.1 9 %d %d\r\n%s\r\n", len(header), len(header), header))
+	if owed := len(pendingReplies(n)); owed != 0 {
 		t.Errorf("%d replies are still awaited", owed)
-	}
-}
-
-// TestRepliesAreBounded has an account ask without end, which costs no other account its replies.
-func TestRepliesAreBounded(t *testing.T) {
-	n := startTenants(t)
-	r := &n.accounts.get("A").replies
-	ask := func(account string) string {
-		subject, _ := r.expect(&owed{to: n.accounts.get(account), once: true, threshold: time.Hour})
-		return subject
-	}
-	other, first, second := ask("C"), ask("B"), ask("B")
-	var last string
-	for range maxOwed - 1 {
-		last = ask("B")
-	}
-	if r.take(first) != nil {
-		t.Error("the oldest reply is still awaited")
-	}
-	for _, subject := range []string{other, second, last} {
-		if r.take(subject) == nil {
-			t.Errorf("%s is not awaited any more", subject)
-		}
-	}
-	if owed, waiting := len(r.owed), r.waiting[n.accounts.get("B")].Len(); owed != maxOwed-2 || waiting != owed || len(r.waiting) != 1 {
-		t.Errorf("%d replies are awaited, %d in B, of %d accounts", owed, waiting, len(r.waiting))
 	}
 }
 
 func TestMapping(t *testing.T) {
 	n := startTenants(t)
 	s := dial(t, n, as("B")+"SUB new.* 1\r\nSUB old.* 2\r\nPUB old.x 2\r\nhi\r\n")
-	s.want(message("new.x", "1", "hi"))
-	s.sync()
+	s.Want(wiretest.Msg("new.x", "1", "hi"))
+	s.Sync()
 	header := "NATS/1.0 503\r\nNats-Subject: new.y\r\n\r\n"
-	s.send("UNSUB 1\r\nSUB r 3\r\nPUB old.y r 2\r\nhi\r\n")
-	s.want(fmt.Sprintf("HMSG r 3 %d %d\r\n%s\r\n", len(header), len(header), header))
+	s.Send("UNSUB 1\r\nSUB r 3\r\nPUB old.y r 2\r\nhi\r\n")
+	s.Want(fmt.Sprintf("HMSG r 3 %d %d\r\n%s\r\n", len(header), len(header), header))
 }
 
 // TestMappingAndPermissions has users publish by way of a mapping who may publish to its one end only.
@@ -332,32 +304,32 @@ func TestMappingAndPermissions(t *testing.T) {
 		},
 	})
 	s := dial(t, n, as("to")+"SUB new 1\r\n")
-	s.sync()
-	dial(t, n, as("from")+"PUB old 2\r\nhi\r\n").want("-ERR 'Permissions Violation for Publish to \"new\"'\r\n")
-	s.send("PUB old 2\r\nho\r\n")
-	s.want(message("new", "1", "ho"))
+	s.Sync()
+	dial(t, n, as("from")+"PUB old 2\r\nhi\r\n").Want("-ERR 'Permissions Violation for Publish to \"new\"'\r\n")
+	s.Send("PUB old 2\r\nho\r\n")
+	s.Want(wiretest.Msg("new", "1", "ho"))
 }
 
 func TestAccountLimits(t *testing.T) {
 	n := startTenants(t)
 	s := dial(t, n, as("B")+"SUB a 1\r\nSUB b 2\r\nSUB c 3\r\n")
-	s.sync()
-	s.send("SUB d 4\r\n")
-	s.want("-ERR 'maximum subscriptions exceeded'\r\n")
+	s.Sync()
+	s.Send("SUB d 4\r\n")
+	s.Want("-ERR 'maximum subscriptions exceeded'\r\n")
 	for range 4 {
-		dial(t, n, as("B")+"SUB a 1\r\n").sync() // the limit is one of each
+		dial(t, n, as("B")+"SUB a 1\r\n").Sync() // the limit is one of each
 	}
-	dial(t, n, as("B")).want("-ERR 'maximum account active connections exceeded'\r\n")
-	s.send("PUB x 1001\r\n")
-	s.want("-ERR 'Maximum Payload Violation'\r\n")
+	dial(t, n, as("B")).Want("-ERR 'maximum account active connections exceeded'\r\n")
+	s.Send("PUB x 1001\r\n")
+	s.Want("-ERR 'Maximum Payload Violation'\r\n")
 }
 
 // TestTrafficStaysWithItsAccount has a client log in a second time, to another account.
 func TestTrafficStaysWithItsAccount(t *testing.T) {
 	n := startTenants(t)
 	p := dial(t, n, as("A")+"SUB x 1\r\nPUB x 3\r\nabc\r\n"+as("C")+"PUB y 1\r\n1\r\nPUB y 1\r\n2\r\n"+as("A")+"PUB x 2\r\nab\r\n")
-	p.want(message("x", "1", "abc"))
-	p.sync()
+	p.Want(wiretest.Msg("x", "1", "abc"))
+	p.Sync()
 	want := map[string][2]uint64{"A": {2, 5}, "B": {}, "C": {2, 2}}
 	check := func(when string) {
 		t.Helper()
@@ -371,8 +343,8 @@ func TestTrafficStaysWithItsAccount(t *testing.T) {
 		}
 	}
 	check("connected")
-	p.nc.Close()
-	eventually(t, "the client is gone", func() bool { return n.Stats().Connections == 0 })
+	p.Conn.Close()
+	wiretest.Eventually(t, "the client is gone", func() bool { return n.Stats().Connections == 0 })
 	check("gone")
 }
 
@@ -442,27 +414,27 @@ func TestAccountsAcrossMesh(t *testing.T) {
 		for k, taker := range nodes {
 			t.Run(fmt.Sprintf("from %d to %d", i, k), func(t *testing.T) {
 				service := dial(t, giver, as("A")+"SUB help q 1\r\n")
-				service.sync()
+				service.Sync()
 				other := dial(t, taker, as("C")+"SUB > 1\r\n")
-				other.sync()
+				other.Sync()
 				client := dial(t, taker, as("B")+"SUB inbox.* 9\r\nSUB from.a.> 8\r\n")
-				client.sync()
-				eventually(t, "the giver knows of it", func() bool {
+				client.Sync()
+				wiretest.Eventually(t, "the giver knows of it", func() bool {
 					return matches(giver, "A", "news.x") && matches(taker, "A", "help")
 				})
 				for n := range 3 {
-					service.send("PUB news.x 2\r\nhi\r\n")
-					client.want(message("from.a.news.x", "8", "hi"))
-					client.send(fmt.Sprintf("PUB a.help inbox.%d 2\r\nhi\r\n", n))
-					reply := service.requested("help", "1", "hi")
-					service.send("PUB " + reply + " 2\r\nok\r\n")
-					client.want(message(fmt.Sprintf("inbox.%d", n), "9", "ok"))
+					service.Send("PUB news.x 2\r\nhi\r\n")
+					client.Want(wiretest.Msg("from.a.news.x", "8", "hi"))
+					client.Send(fmt.Sprintf("PUB a.help inbox.%d 2\r\nhi\r\n", n))
+					reply := requested(service, "help", "1", "hi")
+					service.Send("PUB " + reply + " 2\r\nok\r\n")
+					client.Want(wiretest.Msg(fmt.Sprintf("inbox.%d", n), "9", "ok"))
 				}
-				other.sync()
-				for _, p := range []*peer{service, client, other} {
-					p.nc.Close()
+				other.Sync()
+				for _, p := range []*wiretest.Conn{service, client, other} {
+					p.Conn.Close()
 				}
-				eventually(t, "they are gone", func() bool { return !matches(giver, "A", "news.x") && !matches(taker, "A", "help") })
+				wiretest.Eventually(t, "they are gone", func() bool { return !matches(giver, "A", "news.x") && !matches(taker, "A", "help") })
 			})
 		}
 	}
@@ -477,61 +449,61 @@ func TestAnswersReachOtherNodes(t *testing.T) {
 	}
 	waitForMesh(t, nodes)
 	service := dial(t, nodes[0], as("A")+"SUB list.* 1\r\n")
-	service.sync()
+	service.Sync()
 	client := dial(t, nodes[1], as("B"))
-	client.sync()
-	eventually(t, "the service is known", func() bool { return matches(nodes[1], "A", "list.x") })
+	client.Sync()
+	wiretest.Eventually(t, "the service is known", func() bool { return matches(nodes[1], "A", "list.x") })
 	known := func(subject string) {
 		t.Helper()
-		eventually(t, subject+" is known", func() bool { return matches(nodes[1], "B", subject) })
+		wiretest.Eventually(t, subject+" is known", func() bool { return matches(nodes[1], "B", subject) })
 	}
 	ask := func(inbox string) (reply string) {
 		t.Helper()
-		client.send("PUB list.x " + inbox + " 2\r\nhi\r\n")
-		return service.requested("list.x", "1", "hi")
+		client.Send("PUB list.x " + inbox + " 2\r\nhi\r\n")
+		return requested(service, "list.x", "1", "hi")
 	}
 
 	for i, n := range nodes {
 		s := dial(t, n, as("B")+fmt.Sprintf("SUB alone.%d 7\r\n", i))
-		s.sync()
+		s.Sync()
 		known(fmt.Sprintf("alone.%d", i))
 		reply := ask(fmt.Sprintf("alone.%d", i))
 		for range 3 {
-			service.send("PUB " + reply + " 2\r\nok\r\n")
-			s.want(message(fmt.Sprintf("alone.%d", i), "7", "ok"))
+			service.Send("PUB " + reply + " 2\r\nok\r\n")
+			s.Want(wiretest.Msg(fmt.Sprintf("alone.%d", i), "7", "ok"))
 		}
-		s.nc.Close()
+		s.Conn.Close()
 	}
 
 	// A client of the same node changes neither that, nor who is chosen of a queue group.
-	var all []*peer
+	var all []*wiretest.Conn
 	for i, n := range nodes {
 		s := dial(t, n, as("B")+fmt.Sprintf("SUB all 7\r\nSUB node.%d 8\r\n", i))
-		s.sync()
+		s.Sync()
 		known(fmt.Sprintf("node.%d", i))
 		all = append(all, s)
 	}
 	member := dial(t, nodes[2], as("B")+"SUB all q 9\r\nSUB member 8\r\n")
-	member.sync()
+	member.Sync()
 	known("member")
 	reply := ask("all")
 	for range 3 {
-		service.send("PUB " + reply + " 2\r\nok\r\n")
+		service.Send("PUB " + reply + " 2\r\nok\r\n")
 		for _, s := range all {
-			s.want(message("all", "7", "ok"))
+			s.Want(wiretest.Msg("all", "7", "ok"))
 		}
-		member.want(message("all", "9", "ok"))
+		member.Want(wiretest.Msg("all", "9", "ok"))
 	}
 	// What a peer sends in the account itself goes no further.
-	all[0].send("PUB all 2\r\nho\r\n")
+	all[0].Send("PUB all 2\r\nho\r\n")
 	for _, s := range all {
-		s.want(message("all", "7", "ho"))
+		s.Want(wiretest.Msg("all", "7", "ho"))
 	}
 	for _, s := range append(all, member, service) {
 		if s == member {
-			s.want(message("all", "9", "ho"))
+			s.Want(wiretest.Msg("all", "9", "ho"))
 		}
-		s.sync()
+		s.Sync()
 	}
 }
 
@@ -550,33 +522,26 @@ func startTenantPeer(t *testing.T, name string, others []*Node) *Node {
 
 // matches reports whether a node knows of somebody who gets messages on a subject of an account.
 func matches(n *Node, account, subject string) bool {
-	var r subjects.Result[*subscription]
-	n.accounts.get(account).index.Match([]byte(subject), &r)
-	return len(r.Plain)+len(r.Queues) > 0
+	l, err := n.broker.NewLocal(pubsub.LocalOptions{Account: account})
+	if err != nil {
+		panic(err)
+	}
+	defer l.Close()
+	return l.HasInterest(subject)
 }
 
-// TestAccountsOfPeersLeaveRoomForOthers has peers name as many accounts as the node remembers. It must get those
-// that are configured nevertheless.
-func TestAccountsOfPeersLeaveRoomForOthers(t *testing.T) {
-	n := startNode(t, Options{})
-	names := make([]string, mostAccounts)
-	for i := range names {
-		names[i] = fmt.Sprint("A", i)
+// pendingReplies returns the responses that services still have to send to other accounts.
+func pendingReplies(n *Node) (all []pubsub.PendingReply) {
+	for _, a := range n.broker.AccountStates() {
+		all = append(all, a.Replies...)
 	}
-	n.accounts.add(names...)
-	if n.accounts.obtainForPeer("OTHER") != nil {
-		t.Error("a peer may name any number of accounts")
-	}
-	if n.accounts.obtainForPeer("A1") == nil {
-		t.Error("a peer may not name one that there is")
-	}
-	reload(t, n, func(o *Options) {
-		o.Accounts = []AccountOptions{{Name: "A1"}, {Name: "B", Imports: []Import{{Account: "C", Subject: "x"}}},
-			{Name: "C", Exports: []Export{{Subject: "x"}}}}
+	return all
+}
+
+// waitForEmptyAccounts waits until no account counts a client.
+func waitForEmptyAccounts(t *testing.T, n *Node) {
+	t.Helper()
+	wiretest.Eventually(t, "no account counts a client", func() bool {
+		return !slices.ContainsFunc(n.broker.AccountStates(), func(a pubsub.AccountState) bool { return a.Connections != 0 })
 	})
-	for _, name := range []string{"A1", "B", "C"} {
-		if !n.accounts.has(name) {
-			t.Errorf("account %s is not there", name)
-		}
-	}
 }

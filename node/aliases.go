@@ -1,6 +1,9 @@
 package node
 
-import "shoal/node/transport"
+import (
+	"shoal/node/pubsub"
+	"shoal/node/transport"
+)
 
 // TLSOptions configure the encryption of a port.
 type TLSOptions = transport.TLSOptions
@@ -14,3 +17,36 @@ const (
 
 // ReachableHosts returns the hosts at which others reach a listener on host.
 func ReachableHosts(host string) []string { return transport.ReachableHosts(host) }
+
+// The options and descriptions of accounts and subscriptions.
+type (
+	AccountOptions    = pubsub.AccountOptions
+	AccountLimits     = pubsub.AccountLimits
+	AccountInfo       = pubsub.AccountInfo
+	Export            = pubsub.Export
+	Import            = pubsub.Import
+	Mapping           = pubsub.Mapping
+	MappedTo          = pubsub.MappedTo
+	ResponseType      = pubsub.ResponseType
+	Subscription      = pubsub.Subscription
+	SubscriptionQuery = pubsub.SubscriptionQuery
+	IndexStats        = pubsub.IndexStats
+	Histogram         = pubsub.Histogram
+	Asker             = pubsub.Asker
+	MessageTrace      = pubsub.MessageTrace
+	TraceRequest      = pubsub.TraceRequest
+	SystemMessage     = pubsub.Message
+)
+
+// The names of the built-in accounts, and the response types of services.
+const (
+	GlobalAccount     = pubsub.GlobalAccount
+	SystemAccount     = pubsub.SystemAccount
+	EveryAccount      = pubsub.EveryAccount
+	ResponseSingleton = pubsub.ResponseSingleton
+	ResponseStream    = pubsub.ResponseStream
+	ResponseChunked   = pubsub.ResponseChunked
+)
+
+// TallyBounds returns the upper bounds of the buckets of a [Histogram].
+func TallyBounds() []float64 { return pubsub.TallyBounds() }

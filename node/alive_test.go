@@ -8,18 +8,19 @@ import (
 	"time"
 
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 func TestAlive(t *testing.T) {
 	n := startNode(t, Options{Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	dial(t, n, "PING\r\n")
-	eventually(t, "it is accepted", func() bool { return n.clients.count() == 1 })
+	wiretest.Eventually(t, "it is accepted", func() bool { return n.clients.count() == 1 })
 	alive := func(within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
 		return n.Alive(ctx)
 	}
-	if err := alive(patience); err != nil {
+	if err := alive(wiretest.Timeout); err != nil {
 		t.Errorf("a node that works: %v", err)
 	}
 
@@ -30,7 +31,7 @@ func TestAlive(t *testing.T) {
 	if err == nil {
 		t.Error("a node whose clients cannot be counted passes for alive")
 	}
-	if err := alive(patience); err != nil {
+	if err := alive(wiretest.Timeout); err != nil {
 		t.Errorf("a node that goes on: %v", err)
 	}
 
@@ -44,12 +45,12 @@ func TestAlive(t *testing.T) {
 			t.Fatal(err)
 		}
 		later := time.Now().Add(time.Hour)
-		eventually(t, "earlier greetings are over", func() bool { return n.checkAcceptors(later) == nil })
+		wiretest.Eventually(t, "earlier greetings are over", func() bool { return n.checkAcceptors(later) == nil })
 		a.Run(t.Context(), l, n.log, "test", func(accepted net.Conn) {
 			if err := n.checkAcceptors(later); err == nil || !strings.Contains(err.Error(), "keeps all others waiting") {
 				t.Errorf("a node that accepts nobody any more: %v", err)
 			}
-			if err := alive(patience); err != nil {
+			if err := alive(wiretest.Timeout); err != nil {
 				t.Errorf("a node that is just accepting somebody: %v", err)
 			}
 			accepted.Close()
@@ -61,7 +62,7 @@ func TestAlive(t *testing.T) {
 	if err := n.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := alive(patience); err != nil {
+	if err := alive(wiretest.Timeout); err != nil {
 		t.Errorf("a node that has stopped: %v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 func TestAlone(t *testing.T) {
@@ -29,7 +30,7 @@ func TestAlone(t *testing.T) {
 	} {
 		n := startPeer(t, "n", tt.cluster, nil)
 		var a alone
-		eventually(t, "an attempt has failed", func() bool {
+		wiretest.Eventually(t, "an attempt has failed", func() bool {
 			if last := n.members.alone.dial.Load(); last != nil {
 				a.dial.Store(last)
 			}
@@ -57,7 +58,7 @@ func TestAlone(t *testing.T) {
 
 // TestOwnSeed has a node join nobody but itself.
 func TestOwnSeed(t *testing.T) {
-	var log logBuffer
+	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, GossipProfile: membership.Local}})
 	own := n.ClusterAddr().String()
@@ -67,7 +68,7 @@ func TestOwnSeed(t *testing.T) {
 	if err := n.Membership().Join(t.Context(), opts.Cluster.Join); err == nil {
 		t.Error("it takes itself for another server")
 	}
-	eventually(t, "it has found itself", n.Membership().JoinsItself)
+	wiretest.Eventually(t, "it has found itself", n.Membership().JoinsItself)
 	var a alone
 	began := time.Now()
 	count := func() int { return strings.Count(log.String(), "--join "+own+" is this server itself") }
@@ -96,7 +97,7 @@ func TestOwnSeed(t *testing.T) {
 
 // TestAloneAgain has a node be alone twice within a minute. Both times are in the log, from beginning to end.
 func TestAloneAgain(t *testing.T) {
-	var log logBuffer
+	var log wiretest.Log
 	logger := slog.New(slog.NewTextHandler(&log, nil))
 	var a alone
 	now := time.Now()
@@ -117,7 +118,7 @@ func TestAloneOnPurpose(t *testing.T) {
 	n := startLone(t)
 	n.targets.configure(routeURL(n))
 	n.wakeDialer()
-	eventually(t, "it has found itself", func() bool { return n.Peers()[0].State == string(targetSelf) })
+	wiretest.Eventually(t, "it has found itself", func() bool { return n.Peers()[0].State == string(targetSelf) })
 	if _, why := n.members.alone.lastFailure(n); why != "" {
 		t.Errorf("it says that it is alone: %s", why)
 	}
@@ -128,14 +129,14 @@ func TestAloneAfterGoodbyes(t *testing.T) {
 	for _, goodbye := range []bool{true, false} {
 		nodes := startMesh(t, 2)
 		n, last := nodes[1], nodes[0]
-		eventually(t, "they have met", func() bool { return n.peerLog.nameOf(last.ID()) != "" })
+		wiretest.Eventually(t, "they have met", func() bool { return n.peerLog.nameOf(last.ID()) != "" })
 		if !goodbye {
 			last.routes.cut(&transport.Ending{Reason: transport.ReasonClientClosed})
 		} else if err := last.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		var a alone
-		eventually(t, "the node looks for the other one in vain", func() bool {
+		wiretest.Eventually(t, "the node looks for the other one in vain", func() bool {
 			a.dial.Store(n.members.alone.dial.Load())
 			_, why := a.lastFailure(n)
 			return why != "" && n.peerLog.allLeft() == goodbye

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"shoal/node/pubsub"
 	"shoal/wire"
 )
 
@@ -23,7 +24,7 @@ import (
 // neither send nor see it, and a nats-server, which would not know what to do with it, is never sent any.
 // Whether the sender may ask for what changes something is told in proof.go.
 const (
-	askPrefix = "$SHOAL."
+	askPrefix = pubsub.ControlPrefix
 	// askReply is what a subject has in place of a verb if the message is an answer.
 	askReply = "re"
 	// askProto is the version of a peer's [wire.ShoalInfo.Proto] from which on it can be asked.
@@ -186,7 +187,7 @@ func (a *asks) routeTo(id string) (*route, error) {
 			return nil, fmt.Errorf("%s is no shoal node", nameIn(peer))
 		case peer.Shoal.Proto < askProto:
 			return nil, fmt.Errorf("%s runs a version of shoal that cannot be asked", nameIn(peer))
-		case r.account == "" && r.registered.Load():
+		case r.Scope().Account == "" && r.registered.Load():
 			return r, nil
 		}
 	}
@@ -200,11 +201,6 @@ func askLine(id, rest, reply string, payload []byte) []byte {
 		op.Reply = []byte(reply)
 	}
 	return op.Append(nil)
-}
-
-// isAsk reports whether a message that has come over a route is a question or an answer.
-func isAsk(op *wire.Op) bool {
-	return string(op.Account) == SystemAccount && hasPrefix(op.Subject, askPrefix)
 }
 
 // asked takes a question or an answer. It never waits.

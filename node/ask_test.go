@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"shoal/wire"
+	"shoal/wire/wiretest"
 )
 
 // echo is a verb for tests.
@@ -91,7 +92,7 @@ func TestAskBusy(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "the others are turned away", func() bool {
+	wiretest.Eventually(t, "the others are turned away", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return busy == 2*answersAtOnce
@@ -127,8 +128,8 @@ func TestAskWithoutAnswer(t *testing.T) {
 // TestAskOnlyPeers has somebody ask who is no shoal node, and clients look on.
 func TestAskOnlyPeers(t *testing.T) {
 	n := startPeer(t, "n", ClusterOptions{}, nil, echo)
-	spy := dial(t, n, quiet+"SUB > 1\r\n")
-	spy.sync()
+	spy := dial(t, n, wiretest.ConnectQuiet+"SUB > 1\r\n")
+	spy.Sync()
 	for _, shoal := range []bool{false, true} {
 		id := fmt.Sprintf("N%055d", len(t.Name()))
 		r := dialRoute(t, n, "")
@@ -139,21 +140,21 @@ func TestAskOnlyPeers(t *testing.T) {
 			connect = `CONNECT {"verbose":false,"headers":true,"cluster":"c","cluster_dynamic":true,"shoal":2}` + "\r\n"
 		}
 		question := string(askLine(n.ID(), "echo", askPrefix+id+".re.1", []byte(`{"number":1,"body":"hi"}`)))
-		r.send(connect + string(info.Append(nil)))
-		for r.line() != "PING" { // the lower ID is the judge, and so is nats-server
+		r.Send(connect + string(info.Append(nil)))
+		for r.Line() != "PING" { // the lower ID is the judge, and so is nats-server
 		}
-		r.send("PONG\r\nPING\r\n")
-		for r.line() != "PONG" { // before it comes the interest of the client
+		r.Send("PONG\r\nPING\r\n")
+		for r.Line() != "PONG" { // before it comes the interest of the client
 		}
-		r.send(question + "PING\r\n")
+		r.Send(question + "PING\r\n")
 		answer := askPrefix + id + ".re.1"
 		seen := false
-		for line := r.line(); line != "PONG"; line = r.line() {
+		for line := r.Line(); line != "PONG"; line = r.Line() {
 			seen = seen || strings.HasPrefix(line, "RMSG $SYS "+answer)
 		}
 		if shoal && !seen {
 			// The answer comes from another goroutine, and may be behind the PONG.
-			seen = strings.HasPrefix(r.line(), "RMSG $SYS "+answer)
+			seen = strings.HasPrefix(r.Line(), "RMSG $SYS "+answer)
 		}
 		if seen != shoal {
 			t.Errorf("shoal %v: answered %v", shoal, seen)
@@ -161,10 +162,10 @@ func TestAskOnlyPeers(t *testing.T) {
 		if err := n.ask(t.Context(), id, "echo", "hi", nil); !shoal && (err == nil || !strings.Contains(err.Error(), "no shoal node")) {
 			t.Errorf("a server that is no shoal node is asked: %v", err)
 		}
-		r.nc.Close()
-		eventually(t, "the route is gone", func() bool { return len(n.Routes()) == 0 })
+		r.Conn.Close()
+		wiretest.Eventually(t, "the route is gone", func() bool { return len(n.Routes()) == 0 })
 	}
-	spy.sync() // and has seen nothing
+	spy.Sync() // and has seen nothing
 }
 
 // TestProof has nodes with a password ask each other, whoever of the two has dialled.

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"shoal/wire"
+	"shoal/wire/wiretest"
 )
 
 // secretCluster is what nodes of a cluster with a password are configured with.
@@ -107,7 +108,7 @@ func TestPasswordStaysAtHome(t *testing.T) {
 			nodes := []*Node{a, b}
 			want := max(1, poolSize(tt.a.PoolSize, tt.b.PoolSize))
 			for _, n := range nodes {
-				eventually(t, "all connections are routes", func() bool { return len(n.Routes()) == want && n.Synchronized() })
+				wiretest.Eventually(t, "all connections are routes", func() bool { return len(n.Routes()) == want && n.Synchronized() })
 			}
 			wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
 			if said := wire.String(); strings.Contains(said, "opensesame") || !strings.Contains(said, "shoal_proof") {
@@ -151,7 +152,7 @@ func TestBothDialWithPassword(t *testing.T) {
 		nodes := []*Node{a, b}
 		waitForMesh(t, nodes)
 		for _, n := range nodes {
-			eventually(t, "one connection is left", func() bool { return len(n.routes.everyone()) == 1 })
+			wiretest.Eventually(t, "one connection is left", func() bool { return len(n.routes.everyone()) == 1 })
 		}
 		for _, n := range nodes {
 			if err := n.Shutdown(t.Context()); err != nil {
@@ -183,13 +184,13 @@ func (f *fake) addr() string { return f.l.Addr().String() }
 // that it was sent until the other side has closed.
 func (f *fake) serve(info string, more func(connect *wire.ConnectOptions) string) string {
 	f.t.Helper()
-	f.l.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
+	f.l.(*net.TCPListener).SetDeadline(time.Now().Add(wiretest.Timeout))
 	nc, err := f.l.Accept()
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(patience))
+	nc.SetDeadline(time.Now().Add(wiretest.Timeout))
 	if _, err := io.WriteString(nc, info); err != nil {
 		f.t.Fatal(err)
 	}
@@ -255,8 +256,8 @@ func TestFakePeer(t *testing.T) {
 				cluster := secretCluster()
 				cluster.Compression = CompressionAccept
 				n := startPeer(t, "n", cluster, nil)
-				c := dial(t, n, quiet+"SUB all 1\r\nSUB secret q 2\r\n")
-				c.sync()
+				c := dial(t, n, wiretest.ConnectQuiet+"SUB all 1\r\nSUB secret q 2\r\n")
+				c.Sync()
 				n.targets.propose(time.Now(), id, f.addr(), time.Now())
 				info := func(about string) string {
 					if about == "first" {
@@ -276,10 +277,10 @@ func TestFakePeer(t *testing.T) {
 					t.Errorf("the fake has heard %q", heard)
 				}
 				f.l.Close()
-				eventually(t, "the connection is gone", func() bool { return len(n.routes.everyone()) == 0 })
-				c.sync() // and has got no message
-				if n.accounts.len() != 2 {
-					t.Errorf("%d entries of interest", n.accounts.len())
+				wiretest.Eventually(t, "the connection is gone", func() bool { return len(n.routes.everyone()) == 0 })
+				c.Sync() // and has got no message
+				if n.Index("").Subscriptions != 2 {
+					t.Errorf("%d entries of interest", n.Index("").Subscriptions)
 				}
 				for _, p := range n.Peers() {
 					if p.ID == "OTHER" {
@@ -293,7 +294,7 @@ func TestFakePeer(t *testing.T) {
 
 // TestFakeDialler has somebody connect who does not know the password.
 func TestFakeDialler(t *testing.T) {
-	o := Options{ServerName: "a", AuthTimeout: patience, Cluster: secretCluster()}
+	o := Options{ServerName: "a", AuthTimeout: wiretest.Timeout, Cluster: secretCluster()}
 	o.Cluster.Host, o.Cluster.Port, o.Cluster.NoGossip = "127.0.0.1", RandomPort, true
 	a := startNode(t, o)
 	key := a.secrets.key("u", "opensesame")
@@ -349,27 +350,27 @@ func TestFakeDialler(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer nc.Close()
-			p := &peer{t, nc, bufio.NewReader(nc)}
-			info, err := wire.ParseInfo([]byte(strings.TrimPrefix(p.line(), "INFO ")))
+			p := &wiretest.Conn{T: t, Conn: nc, Reader: bufio.NewReader(nc)}
+			info, err := wire.ParseInfo([]byte(strings.TrimPrefix(p.Line(), "INFO ")))
 			if err != nil || len(info.Shoal.Nonce) != 32 {
 				t.Fatalf("INFO %+v, %v", info, err)
 			}
 			proof, name, cluster := tt.connect(info.Shoal.Nonce)
 			o := wire.ConnectOptions{Name: name, Cluster: cluster, Headers: true, Shoal: 3, ShoalNonce: "n", ShoalProof: proof}
 			own := wire.ServerInfo{ID: tt.info, Name: "x", Cluster: "C", Headers: true, Shoal: &wire.ShoalInfo{Proto: 3}}
-			p.send(string(o.Append(nil)) + string(own.Append(nil)))
+			p.Send(string(o.Append(nil)) + string(own.Append(nil)))
 			if !tt.ok {
-				p.wantEnd(refused)
+				p.WantEnd(refused)
 				return
 			}
-			again, err := wire.ParseInfo([]byte(strings.TrimPrefix(p.line(), "INFO ")))
+			again, err := wire.ParseInfo([]byte(strings.TrimPrefix(p.Line(), "INFO ")))
 			_, accepts := proofs(key, info.Shoal.Nonce, "n", a.ID(), id, "C", "")
 			if err != nil || !isCode(again.Shoal.Proof, accepts) {
 				t.Errorf("the second INFO is %+v, %v", again, err)
 			}
-			p.want("PING\r\n")
+			p.Want("PING\r\n")
 			nc.Close()
-			eventually(t, "the connection is gone", func() bool { return len(a.routes.everyone()) == 0 })
+			wiretest.Eventually(t, "the connection is gone", func() bool { return len(a.routes.everyone()) == 0 })
 		})
 	}
 }
@@ -386,18 +387,18 @@ func TestGuessersOfTheClusterPassword(t *testing.T) {
 			o := ClusterOptions{Name: "C", User: "u", Password: password, NoGossip: true}
 			n := startPeer(t, "n", o, nil)
 			// All guess at once: an address is forgiven ten failures a second, and a slow machine takes no fewer.
-			guessers := make([]*peer, 40)
+			guessers := make([]*wiretest.Conn, 40)
 			for i := range guessers {
 				guessers[i] = dialRoute(t, n, "")
 			}
 			began := time.Now()
 			for _, p := range guessers {
-				p.send(`CONNECT {"user":"u","pass":"guess","name":"X","cluster":"C"}` + "\r\n")
+				p.Send(`CONNECT {"user":"u","pass":"guess","name":"X","cluster":"C"}` + "\r\n")
 			}
 			busy := 0
 			for _, p := range guessers {
-				p.nc.SetReadDeadline(time.Now().Add(patience))
-				got, _ := io.ReadAll(p.r)
+				p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
+				got, _ := io.ReadAll(p.Reader)
 				if len(got) == 0 {
 					busy++
 				}
@@ -428,8 +429,8 @@ func TestPeerBesideGuessers(t *testing.T) {
 	})
 	for range 2 {
 		p := dialRoute(t, n, strings.Replace(aRoute("Y"), "CONNECT {", `CONNECT {"user":"u","pass":"opensesame",`, 1))
-		p.nc.SetReadDeadline(time.Now().Add(patience))
-		if line, _ := p.r.ReadString('\n'); line == "PING\r\n" {
+		p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
+		if line, _ := p.Reader.ReadString('\n'); line == "PING\r\n" {
 			return
 		}
 	}
@@ -448,7 +449,7 @@ func TestHashedPassword(t *testing.T) {
 	b := startPeer(t, "b", secretCluster(), nil)
 	// What is only said to be a peer gets no password.
 	b.targets.learn(time.Now(), a.ID(), a.ClusterAddr().String(), gossipDefault, false)
-	eventually(t, "an attempt has failed", func() bool {
+	wiretest.Eventually(t, "an attempt has failed", func() bool {
 		peers := b.Peers()
 		return len(peers) == 1 && peers[0].Attempts > 0
 	})
@@ -462,18 +463,18 @@ func TestHashedPassword(t *testing.T) {
 	c := startPeer(t, "c", secretCluster(), nil)
 	a.targets.configure(withSecret(c))
 	a.wakeDialer()
-	eventually(t, "there are two routes", func() bool { return len(a.Routes()) == 2 })
+	wiretest.Eventually(t, "there are two routes", func() bool { return len(a.Routes()) == 2 })
 }
 
 // TestNatsServerNeedsPassword has a peer that belongs to the cluster tell of a nats-server.
 func TestNatsServerNeedsPassword(t *testing.T) {
 	n := startPeer(t, "n", secretCluster(), nil)
 	p := dialRoute(t, n, strings.Replace(aRoute("X"), "CONNECT {", `CONNECT {"user":"u","pass":"opensesame",`, 1))
-	p.want("PING\r\n")
-	p.send("PONG\r\n")
-	p.sync()
+	p.Want("PING\r\n")
+	p.Send("PONG\r\n")
+	p.Sync()
 	f := newFake(t)
-	p.send(fmt.Sprintf(`INFO {"server_id":"Y","cluster":"C","auth_required":true,"ip":"nats-route://%s/"}`+"\r\n", f.addr()))
+	p.Send(fmt.Sprintf(`INFO {"server_id":"Y","cluster":"C","auth_required":true,"ip":"nats-route://%s/"}`+"\r\n", f.addr()))
 	heard := f.serve(`INFO {"server_id":"Y","server_name":"Y","cluster":"C","auth_required":true}`+"\r\n",
 		func(o *wire.ConnectOptions) string {
 			if o.User != "u" || o.Pass != "opensesame" {

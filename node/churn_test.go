@@ -19,17 +19,18 @@ import (
 	"shoal/node/auth"
 	"shoal/node/certs"
 	"shoal/wire"
+	"shoal/wire/wiretest"
 )
 
 // visit connects, with the CONNECT that credentials returns for a nonce, and has a client ask itself
 // something and leave. It returns why that has not worked.
 func visit(addr, subject string, secure *tls.Config, credentials func(nonce string) string) error {
-	nc, err := net.DialTimeout("tcp", addr, patience)
+	nc, err := net.DialTimeout("tcp", addr, wiretest.Timeout)
 	if err != nil {
 		return err
 	}
 	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(patience))
+	nc.SetDeadline(time.Now().Add(wiretest.Timeout))
 	r := bufio.NewReader(nc)
 	line, err := r.ReadString('\n')
 	if err != nil {
@@ -51,7 +52,7 @@ func visit(addr, subject string, secure *tls.Config, credentials func(nonce stri
 		{credentials(info.Nonce) + "PING\r\n", "PONG\r\n"},
 		{"SUB " + subject + " 1\r\nSUB " + inbox + " 2\r\nPUB " + subject + " " + inbox + " 2\r\nhi\r\n",
 			"MSG " + subject + " 1 " + inbox + " 2\r\nhi\r\n"},
-		{"PUB " + inbox + " 2\r\nyo\r\n", message(inbox, "2", "yo")},
+		{"PUB " + inbox + " 2\r\nyo\r\n", wiretest.Msg(inbox, "2", "yo")},
 	} {
 		if _, err := io.WriteString(nc, step.send); err != nil {
 			return err
@@ -82,7 +83,7 @@ func TestReloadCutsNobodyWhoLogsIn(t *testing.T) {
 	const visitors, reloads = 50, 50
 	p := newPKI(t)
 	secure := p.client("")
-	calmly := func(f *certs.Files) { f.Timeout = patience }
+	calmly := func(f *certs.Files) { f.Timeout = wiretest.Timeout }
 	encrypted := [2]*TLSOptions{p.options(calmly)}
 	p.server = p.issue("another")
 	encrypted[1] = p.options(calmly)
@@ -129,7 +130,7 @@ func TestReloadCutsNobodyWhoLogsIn(t *testing.T) {
 		{name: "guest", users: [2]*auth.Config{
 			{Users: []auth.User{named, guest}, NoAuthUser: "guest"},
 			{Users: []auth.User{guest, other}, NoAuthUser: "guest"},
-		}, subjects: "guest.", credentials: func(string) string { return quiet }},
+		}, subjects: "guest.", credentials: func(string) string { return wiretest.ConnectQuiet }},
 		{name: "user beside a guest", users: [2]*auth.Config{
 			{Users: []auth.User{named, guest}, NoAuthUser: "guest"},
 			{Users: []auth.User{named, guest, other}, NoAuthUser: "guest"},
@@ -143,7 +144,7 @@ func TestReloadCutsNobodyWhoLogsIn(t *testing.T) {
 			{Users: []auth.User{named, other}},
 		}, credentials: byPassword},
 		{name: "anybody beside a user of the system", few: true, users: [2]*auth.Config{nil, nil},
-			credentials: func(string) string { return quiet }},
+			credentials: func(string) string { return wiretest.ConnectQuiet }},
 		{name: "only user", users: [2]*auth.Config{
 			{User: "u", Password: "p"},
 			{Users: []auth.User{{Name: "u", Password: "p"}, other}},
@@ -167,7 +168,7 @@ func TestReloadCutsNobodyWhoLogsIn(t *testing.T) {
 					o.TLS = encrypted[i]
 				}
 			}
-			o := Options{AuthTimeout: patience}
+			o := Options{AuthTimeout: wiretest.Timeout}
 			configure(&o, 0)
 			n := startNode(t, o)
 			var config *tls.Config
@@ -201,10 +202,8 @@ func TestReloadCutsNobodyWhoLogsIn(t *testing.T) {
 			}
 			close(stop)
 			wg.Wait()
-			eventually(t, "nobody is left", func() bool { return n.clients.count() == 0 })
-			for name, a := range n.accounts.all() {
-				eventually(t, "account "+name+" counts no clients", func() bool { return a.clients.Load() == 0 })
-			}
+			wiretest.Eventually(t, "nobody is left", func() bool { return n.clients.count() == 0 })
+			waitForEmptyAccounts(t, n)
 		})
 	}
 }
@@ -224,17 +223,17 @@ func TestReloadBeforeLogin(t *testing.T) {
 		send, want    string
 	}{
 		{"user, guests no more", guests, closed, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"guest, guests no more", guests, closed, quiet, authViolation},
+		{"guest, guests no more", guests, closed, wiretest.ConnectQuiet, authViolation},
 		{"guest without CONNECT, guests no more", guests, closed, "PING\r\n", authViolation},
 		{"silence, guests no more", guests, closed, "", "-ERR 'Authentication Timeout'\r\n"},
 		{"user, from now on", open, closed, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"nobody, from now on", open, closed, quiet, authViolation},
+		{"nobody, from now on", open, closed, wiretest.ConnectQuiet, authViolation},
 		{"user, with guests from now on", open, guests, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"guest, from now on", closed, guests, quiet, "PONG\r\n"},
+		{"guest, from now on", closed, guests, wiretest.ConnectQuiet, "PONG\r\n"},
 		{"guest without CONNECT, from now on", closed, guests, "PUB c 0\r\n\r\n", "+OK\r\n+OK\r\nPONG\r\n"},
 		{"user, no more", closed, open, login("u", "p"), "PONG\r\n"},
-		{"nobody, no more", closed, open, quiet, "PONG\r\n"},
-		{"guest, no more", guests, open, quiet, "PONG\r\n"},
+		{"nobody, no more", closed, open, wiretest.ConnectQuiet, "PONG\r\n"},
+		{"guest, no more", guests, open, wiretest.ConnectQuiet, "PONG\r\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			configure := func(o *Options, c *auth.Config) {
@@ -246,14 +245,14 @@ func TestReloadBeforeLogin(t *testing.T) {
 					o.Accounts = nil
 				}
 			}
-			o := Options{AuthTimeout: patience}
+			o := Options{AuthTimeout: wiretest.Timeout}
 			if tt.send == "" {
 				o.AuthTimeout = 50 * time.Millisecond
 			}
 			configure(&o, tt.before)
 			n := startNode(t, o)
 			p := dial(t, n, "")
-			eventually(t, "the client has begun", func() bool {
+			wiretest.Eventually(t, "the client has begun", func() bool {
 				all := n.clients.all()
 				return len(all) == 1 && all[0].begun.Load()
 			})
@@ -263,13 +262,13 @@ func TestReloadBeforeLogin(t *testing.T) {
 			if want := tt.after == closed; limited != want && tt.send != "" {
 				t.Errorf("that the client has to log in in time is %t", limited)
 			}
-			p.send(tt.send)
+			p.Send(tt.send)
 			if !strings.Contains(tt.want, "PONG") {
-				p.wantEnd(tt.want)
+				p.WantEnd(tt.want)
 				return
 			}
-			p.send("PUB b 0\r\n\r\nPING\r\n")
-			p.want(tt.want)
+			p.Send("PUB b 0\r\n\r\nPING\r\n")
+			p.Want(tt.want)
 		})
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"shoal/node/transport"
 	"shoal/throttle"
@@ -14,23 +13,19 @@ import (
 
 // clients are the connected clients of a node.
 type clients struct {
-	left atomic.Uint64 // how many have been here and left
-
 	mu        sync.Mutex // guards the rest, and newcomer and loggedIn of each client
 	max       int
 	byID      map[uint64]*client
-	newcomers throttle.Lobby     // those that have not logged in yet
-	loggedIn  int                // how many have
-	closed    *transport.Ending  // why nobody may connect any more
-	held      *transport.Ending  // why nobody may connect for the time being
-	empty     chan struct{}      // closed when nobody is connected and nobody may connect any more
-	gone      map[*account]*past // of clients that have left
+	newcomers throttle.Lobby    // those that have not logged in yet
+	loggedIn  int               // how many have
+	closed    *transport.Ending // why nobody may connect any more
+	held      *transport.Ending // why nobody may connect for the time being
+	empty     chan struct{}     // closed when nobody is connected and nobody may connect any more
 }
 
 func (t *clients) init(max int) {
 	t.max = max
 	t.byID = make(map[uint64]*client)
-	t.gone = make(map[*account]*past)
 	t.empty = make(chan struct{})
 }
 
@@ -139,31 +134,10 @@ func (t *clients) remove(c *client) {
 		} else {
 			c.newcomer.Leave()
 		}
-		t.past(c.home.Load()).count(&c.conn)
-		t.left.Add(1)
 		if t.closed != nil && len(t.byID) == 0 {
 			close(t.empty)
 		}
 	}
-}
-
-// past returns what clients that have left an account are remembered by. The caller holds the lock.
-func (t *clients) past(a *account) *past {
-	if t.gone[a] == nil {
-		t.gone[a] = new(past)
-	}
-	return t.gone[a]
-}
-
-// moves has a client go to another account. What it has sent and received until now stays with the old one.
-func (t *clients) moves(c *client, to *account) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if until := c.traffic(); until != (traffic{}) {
-		t.past(c.home.Load()).traffic.add(until)
-		t.past(to).subtract(until) // below zero, which adding what the client has makes up for
-	}
-	c.home.Store(to)
 }
 
 // get returns the client of that number, or nil.
@@ -192,41 +166,6 @@ func (t *clients) sorted() []*client {
 	all := slices.Collect(maps.Values(t.byID))
 	slices.SortFunc(all, func(a, b *client) int { return cmp.Compare(a.ID, b.ID) })
 	return all
-}
-
-// total returns how many clients there are and what all clients, also those that left, have sent
-// and received.
-func (t *clients) total() (n int, sum past) {
-	t.mu.Lock()
-	all := slices.Collect(maps.Values(t.byID))
-	for _, gone := range t.gone {
-		sum.merge(gone)
-	}
-	t.mu.Unlock()
-	for _, c := range all {
-		sum.count(&c.conn)
-	}
-	return len(all), sum
-}
-
-// byAccount returns what the clients of every account, also those that left, have sent and received.
-func (t *clients) byAccount() map[*account]traffic {
-	t.mu.Lock()
-	homes := make(map[*client]*account, len(t.byID)) // as long as gone is that of before they moved
-	for _, c := range t.byID {
-		homes[c] = c.home.Load()
-	}
-	sums := make(map[*account]traffic, len(t.gone))
-	for a, gone := range t.gone {
-		sums[a] = gone.traffic
-	}
-	t.mu.Unlock()
-	for c, home := range homes {
-		sum := sums[home]
-		sum.add(c.traffic())
-		sums[home] = sum
-	}
-	return sums
 }
 
 // close ends all clients in good order and refuses new ones.

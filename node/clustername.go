@@ -82,7 +82,7 @@ func (r *route) meet(name string, fixed, yields bool) error {
 		if fixed {
 			level = slog.LevelInfo
 		}
-		r.log(level, "The cluster is called "+strconv.Quote(name))
+		r.Log(level, "The cluster is called "+strconv.Quote(name))
 		r.node.routes.renamed(r)
 	}
 	return err

@@ -159,7 +159,7 @@ func (n *Node) Connections(q ConnectionQuery) (page []Connection, total int) {
 		if found.open != nil {
 			v.IP, v.Port = found.open.HostPort()
 			if q.Subscribed {
-				v.Subscribed = found.open.subscribed()
+				v.Subscribed = found.open.Subscriptions()
 			}
 		}
 		page[i] = *v
@@ -185,14 +185,14 @@ func (v *Connection) isIn(q *ConnectionQuery) bool {
 func (c *client) isIn(q *ConnectionQuery) bool {
 	switch {
 	case q.ID != 0 && c.ID != q.ID,
-		q.Account != "" && c.home.Load().name != q.Account,
+		q.Account != "" && c.Account() != q.Account,
 		q.User != "" && c.user() != q.User:
 		return false
 	case q.Subject == "":
 		return true
 	}
-	return slices.ContainsFunc(c.subs.all(), func(s *subscription) bool {
-		_, overlap := subjects.Intersect(s.subject, q.Subject)
+	return slices.ContainsFunc(c.Subscriptions(), func(s Subscription) bool {
+		_, overlap := subjects.Intersect(s.Subject, q.Subject)
 		return overlap
 	})
 }
@@ -203,20 +203,20 @@ func (c *client) describe() *Connection {
 	v := &Connection{
 		ID:            c.ID,
 		Start:         c.Start,
-		LastActivity:  time.Unix(0, max(c.Start.UnixNano(), c.lastIn.Load(), out.LastSent)),
-		RTT:           c.liveness.roundTrip(),
+		LastActivity:  time.Unix(0, max(c.Start.UnixNano(), out.LastActive, out.LastSent)),
+		RTT:           out.RTT,
 		Pending:       out.Pending,
-		InMsgs:        c.inMsgs.Load(),
-		InBytes:       c.inBytes.Load(),
+		InMsgs:        out.InMsgs,
+		InBytes:       out.InBytes,
 		OutMsgs:       out.OutMsgs,
 		OutBytes:      out.OutBytes,
 		Stalls:        out.Stalls,
-		Subscriptions: c.subs.len(),
+		Subscriptions: out.NumSubscriptions,
 		Name:          said.name,
 		Lang:          said.lang,
 		Version:       said.version,
 		User:          c.user(),
-		Account:       c.home.Load().name,
+		Account:       c.Account(),
 		WebSocket:     c.web != nil,
 	}
 	if state := c.TLS(); state != nil {

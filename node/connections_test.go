@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/wire/wiretest"
 )
 
 // named is a CONNECT of a client with a name.
@@ -37,13 +38,13 @@ func TestConnections(t *testing.T) {
 	}
 	n := startNode(t, Options{Authenticator: a, Accounts: []AccountOptions{{Name: "ONE"}, {Name: "TWO"}}})
 	one := dial(t, n, named("a")+"SUB x.* 10\r\nSUB y q 9\r\nPING\r\n")
-	one.want("PONG\r\n")
+	one.Want("PONG\r\n")
 	two := dial(t, n, named("b")+"PUB x.1 2\r\nhi\r\nPUB x.2 3\r\nyou\r\nPING\r\n")
-	two.want("PONG\r\n")
+	two.Want("PONG\r\n")
 	three := dial(t, n, named("c")+"SUB z 1\r\nPUB z 4\r\nback\r\nPING\r\n")
-	three.want("MSG z 1 4\r\nback\r\nPONG\r\n")
-	one.want("MSG x.1 10 2\r\nhi\r\nMSG x.2 10 3\r\nyou\r\n")
-	eventually(t, "what was sent is counted", func() bool { return n.Stats().InMsgs == 3 })
+	three.Want("MSG z 1 4\r\nback\r\nPONG\r\n")
+	one.Want("MSG x.1 10 2\r\nhi\r\nMSG x.2 10 3\r\nyou\r\n")
+	wiretest.Eventually(t, "what was sent is counted", func() bool { return n.Stats().InMsgs == 3 })
 
 	for _, c := range []struct {
 		query ConnectionQuery
@@ -90,8 +91,8 @@ func TestConnections(t *testing.T) {
 		t.Errorf("the next one is %+v", page)
 	}
 
-	one.nc.Close()
-	eventually(t, "it is remembered", func() bool {
+	one.Conn.Close()
+	wiretest.Eventually(t, "it is remembered", func() bool {
 		_, total := n.Connections(ConnectionQuery{State: ConnectionClosed})
 		return total == 1
 	})
@@ -122,7 +123,7 @@ func TestConnectionsClosedFor(t *testing.T) {
 	n := startNode(t, Options{Authenticator: a, MaxControlLine: 512})
 	last := func(reason string) {
 		t.Helper()
-		eventually(t, reason, func() bool {
+		wiretest.Eventually(t, reason, func() bool {
 			page, _ := n.Connections(ConnectionQuery{State: ConnectionClosed, Sort: "stop"})
 			return len(page) > 0 && page[0].Reason == reason
 		})
@@ -178,10 +179,10 @@ func TestClosedClients(t *testing.T) {
 
 func TestSubscriptions(t *testing.T) {
 	n := startNode(t, Options{})
-	one := dial(t, n, quiet+"SUB a.* 1\r\nSUB a.b 2\r\nSUB c 3\r\nUNSUB 3 5\r\nPING\r\n")
-	one.want("PONG\r\n")
-	two := dial(t, n, quiet+"SUB > 1\r\nPING\r\n")
-	two.want("PONG\r\n")
+	one := dial(t, n, wiretest.ConnectQuiet+"SUB a.* 1\r\nSUB a.b 2\r\nSUB c 3\r\nUNSUB 3 5\r\nPING\r\n")
+	one.Want("PONG\r\n")
+	two := dial(t, n, wiretest.ConnectQuiet+"SUB > 1\r\nPING\r\n")
+	two.Want("PONG\r\n")
 	for _, c := range []struct {
 		query SubscriptionQuery
 		want  string
@@ -209,36 +210,27 @@ func TestSubscriptions(t *testing.T) {
 	if page[0].Max != 5 || page[0].Connection == 0 {
 		t.Errorf("the limited one is %+v", page[0])
 	}
-	one.send("UNSUB 1\r\nPUB a.b 0\r\n\r\nPUB a.b 0\r\n\r\nPUB a.b 0\r\n\r\nPING\r\n")
-	one.want(strings.Repeat("MSG a.b 2 0\r\n\r\n", 3) + "PONG\r\n")
+	one.Send("UNSUB 1\r\nPUB a.b 0\r\n\r\nPUB a.b 0\r\n\r\nPUB a.b 0\r\n\r\nPING\r\n")
+	one.Want(strings.Repeat("MSG a.b 2 0\r\n\r\n", 3) + "PONG\r\n")
 	if got, want := n.Index(""), (IndexStats{Subscriptions: 3, Inserted: 4, Removed: 1, Cached: 1}); got != want {
 		t.Errorf("the index is %+v, want %+v", got, want)
 	}
 }
 
 func TestTally(t *testing.T) {
-	for n, want := range map[int]int{0: 0, 1: 1, 2: 2, 3: 3, 4: 3, 5: 4, 16384: 15, 16385: 16, 1 << 30: 16} {
-		got := bucketOf(n)
-		if got != want {
-			t.Errorf("%d is in bucket %d, want %d", n, got, want)
-		}
-		if bounds := TallyBounds(); got < len(bounds) && float64(n) > bounds[got] {
-			t.Errorf("%d is above the bound of its bucket, %v", n, bounds[got])
-		}
-	}
 	n := startNode(t, Options{})
-	all := make([]*peer, 3)
+	all := make([]*wiretest.Conn, 3)
 	for i := range all {
-		all[i] = dial(t, n, quiet+"SUB x 1\r\nPING\r\n")
-		all[i].want("PONG\r\n")
+		all[i] = dial(t, n, wiretest.ConnectQuiet+"SUB x 1\r\nPING\r\n")
+		all[i].Want("PONG\r\n")
 	}
 	for range 2 {
-		p := dial(t, n, quiet+"PUB x 1\r\na\r\nPUB x 1\r\nb\r\nPUB nobody 0\r\n\r\nPING\r\n")
-		p.want("PONG\r\n")
-		p.nc.Close()
+		p := dial(t, n, wiretest.ConnectQuiet+"PUB x 1\r\na\r\nPUB x 1\r\nb\r\nPUB nobody 0\r\n\r\nPING\r\n")
+		p.Want("PONG\r\n")
+		p.Conn.Close()
 	}
 	var s Stats
-	eventually(t, "everything is counted", func() bool {
+	wiretest.Eventually(t, "everything is counted", func() bool {
 		s = n.Stats()
 		return s.Connections == 3 && s.Batch.Sum == 6
 	})
@@ -248,9 +240,9 @@ func TestTally(t *testing.T) {
 	if s.Resolved == 0 || s.Resolved > 6 {
 		t.Errorf("receivers were looked up %d times", s.Resolved)
 	}
-	eventually(t, "the receivers were active", func() bool {
+	wiretest.Eventually(t, "the receivers were active", func() bool {
 		page, _ := n.Connections(ConnectionQuery{Limit: 1})
-		return page[0].OutMsgs == 4 && time.Since(page[0].LastActivity) < patience
+		return page[0].OutMsgs == 4 && time.Since(page[0].LastActivity) < wiretest.Timeout
 	})
 }
 
@@ -269,7 +261,7 @@ func TestConnectionsWhileTheyChange(t *testing.T) {
 					return
 				}
 				fmt.Fprintf(nc, "%sSUB a.%d 1\r\nSUB a.* q 2\r\nPUB a.%d 1\r\nx\r\nUNSUB 1\r\nPING\r\n", named("x"), i, round)
-				nc.SetReadDeadline(time.Now().Add(patience))
+				nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 				for lines := bufio.NewScanner(nc); lines.Scan() && lines.Text() != "PONG"; {
 				}
 				nc.Close()
@@ -297,7 +289,7 @@ func TestConnectionsWhileTheyChange(t *testing.T) {
 	working.Wait()
 	close(stop)
 	looking.Wait()
-	eventually(t, "all are counted that have gone", func() bool {
+	wiretest.Eventually(t, "all are counted that have gone", func() bool {
 		s := n.Stats()
 		_, remembered := n.Connections(ConnectionQuery{State: ConnectionClosed})
 		return s.Connections == 0 && s.InMsgs == clients*rounds && s.Batch.Sum == clients*rounds && remembered == 50

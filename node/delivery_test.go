@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"shoal/wire/wiretest"
 )
 
 // TestOrderAcrossOverlappingSubscriptions publishes from two clients at once to subscribers whose
@@ -35,23 +37,23 @@ func testOrder(t *testing.T, usualFanOut int) {
 		pattern := strings.Fields(sub)[1]
 		return pattern == subject || strings.ContainsAny(pattern, "*>")
 	}
-	var peers []*peer
+	var peers []*wiretest.Conn
 	for _, subs := range subscribers {
-		p := dial(t, n, quiet+strings.Join(subs, "\r\n")+"\r\n")
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+strings.Join(subs, "\r\n")+"\r\n")
+		p.Sync()
 		peers = append(peers, p)
 	}
 	subjectOf := func(i int) string { return []string{"s.a", "s.b", "s.c"}[i%3] }
 	var publishers sync.WaitGroup
 	for name := range 2 {
-		p := dial(t, n, quiet)
+		p := dial(t, n, wiretest.ConnectQuiet)
 		publishers.Go(func() {
 			var b strings.Builder
 			for i := range messages {
 				payload := fmt.Sprintf("%d %d %s", name, i, strings.Repeat("x", i%300))
 				fmt.Fprintf(&b, "PUB %s %d\r\n%s\r\n", subjectOf(i), len(payload), payload)
 				if b.Len() > 5000 || i == messages-1 {
-					if _, err := io.WriteString(p.nc, b.String()); err != nil {
+					if _, err := io.WriteString(p.Conn, b.String()); err != nil {
 						t.Error(err)
 					}
 					b.Reset()
@@ -71,10 +73,10 @@ func testOrder(t *testing.T, usualFanOut int) {
 		last := make(map[string]int)  // by publisher: the newest message seen on any subscription
 		count := make(map[string]int) // by publisher, message and sid
 		for range total {
-			fields := strings.Fields(p.line())
+			fields := strings.Fields(p.Line())
 			size, _ := strconv.Atoi(fields[3])
 			payload := make([]byte, size+2)
-			if _, err := io.ReadFull(p.r, payload); err != nil {
+			if _, err := io.ReadFull(p.Reader, payload); err != nil {
 				t.Fatal(err)
 			}
 			var from string
@@ -91,7 +93,7 @@ func testOrder(t *testing.T, usualFanOut int) {
 		if len(count) != total {
 			t.Fatalf("subscriber %d: %d deliveries differ, want %d", k, len(count), total)
 		}
-		p.sync()
+		p.Sync()
 	}
 	publishers.Wait()
 }
@@ -105,7 +107,7 @@ func TestUnsubscribeIsFinal(t *testing.T) {
 	defer publishers.Wait()
 	defer close(stop)
 	for range 2 {
-		p := dial(t, n, quiet)
+		p := dial(t, n, wiretest.ConnectQuiet)
 		publishers.Go(func() {
 			batch := strings.Repeat("PUB busy 4\r\nbusy\r\n", 50)
 			for {
@@ -114,26 +116,26 @@ func TestUnsubscribeIsFinal(t *testing.T) {
 					return
 				default:
 				}
-				if _, err := io.WriteString(p.nc, batch); err != nil {
+				if _, err := io.WriteString(p.Conn, batch); err != nil {
 					return
 				}
 			}
 		})
 	}
-	p := dial(t, n, quiet)
+	p := dial(t, n, wiretest.ConnectQuiet)
 	for range 100 {
-		p.send("SUB busy 1\r\nPING\r\n")
+		p.Send("SUB busy 1\r\nPING\r\n")
 		for line := ""; line != "PONG"; {
-			line = p.line()
+			line = p.Line()
 		}
-		p.send("UNSUB 1\r\nSUB calm 1\r\nPING\r\n")
+		p.Send("UNSUB 1\r\nSUB calm 1\r\nPING\r\n")
 		for line := ""; line != "PONG"; {
-			line = p.line()
+			line = p.Line()
 		}
-		p.send("PUB calm 1\r\n!\r\n")
-		p.want(message("calm", "1", "!"))
-		p.send("UNSUB 1\r\n")
-		p.sync()
+		p.Send("PUB calm 1\r\n!\r\n")
+		p.Want(wiretest.Msg("calm", "1", "!"))
+		p.Send("UNSUB 1\r\n")
+		p.Sync()
 	}
 }
 
@@ -142,34 +144,34 @@ func TestLimitIsExact(t *testing.T) {
 	const limit, publishers, each = 500, 4, 1000
 	n := startNode(t, Options{})
 	for _, limitFirst := range []bool{true, false} {
-		p := dial(t, n, quiet+"SUB s 1\r\n")
+		p := dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n")
 		if limitFirst {
-			p.send(fmt.Sprintf("UNSUB 1 %d\r\n", limit))
+			p.Send(fmt.Sprintf("UNSUB 1 %d\r\n", limit))
 		}
-		p.sync()
+		p.Sync()
 		var wg sync.WaitGroup
 		for range publishers {
-			q := dial(t, n, quiet)
-			wg.Go(func() { q.send(strings.Repeat("PUB s 1\r\nx\r\n", each)); q.sync() })
+			q := dial(t, n, wiretest.ConnectQuiet)
+			wg.Go(func() { q.Send(strings.Repeat("PUB s 1\r\nx\r\n", each)); q.Sync() })
 		}
 		if !limitFirst {
-			p.send(fmt.Sprintf("UNSUB 1 %d\r\n", limit))
+			p.Send(fmt.Sprintf("UNSUB 1 %d\r\n", limit))
 		}
 		wg.Wait()
-		p.send("PING\r\n")
+		p.Send("PING\r\n")
 		got := 0
-		for p.line() != "PONG" {
+		for p.Line() != "PONG" {
 			got++
 		}
 		got /= 2 // a message is two lines
 		if limitFirst && got != limit || got < limit || got > publishers*each {
 			t.Errorf("limit first: %v: got %d messages, want %d", limitFirst, got, limit)
 		}
-		q := dial(t, n, quiet+"PUB s 1\r\nx\r\n")
-		q.sync()
-		p.sync()
+		q := dial(t, n, wiretest.ConnectQuiet+"PUB s 1\r\nx\r\n")
+		q.Sync()
+		p.Sync()
 	}
-	eventually(t, "no subscription is left", func() bool { return n.Stats().Subscriptions == 0 })
+	wiretest.Eventually(t, "no subscription is left", func() bool { return n.Stats().Subscriptions == 0 })
 }
 
 // TestQueueMembersComeAndGo publishes to a queue group whose members leave and return all the time,
@@ -179,26 +181,26 @@ func TestQueueMembersComeAndGo(t *testing.T) {
 	n := startNode(t, Options{})
 	stop := make(chan struct{})
 	received := make(chan int)
-	read := func(p *peer, left bool) (got int) {
-		for line := p.line(); line != "PONG"; line = p.line() {
+	read := func(p *wiretest.Conn, left bool) (got int) {
+		for line := p.Line(); line != "PONG"; line = p.Line() {
 			if left {
 				t.Errorf("%q after the member was told that it has left", line)
 			}
 			got++
-			p.line()
+			p.Line()
 		}
 		return got
 	}
 	for range churners {
-		p := dial(t, n, quiet)
+		p := dial(t, n, wiretest.ConnectQuiet)
 		go func() {
 			got := 0
 			for {
-				p.send("SUB work q 1\r\nPING\r\n")
+				p.Send("SUB work q 1\r\nPING\r\n")
 				got += read(p, false)
-				p.send("UNSUB 1\r\nPING\r\n")
+				p.Send("UNSUB 1\r\nPING\r\n")
 				got += read(p, false)
-				p.send("PING\r\n")
+				p.Send("PING\r\n")
 				read(p, true)
 				select {
 				case <-stop:
@@ -209,20 +211,20 @@ func TestQueueMembersComeAndGo(t *testing.T) {
 			}
 		}()
 	}
-	steady := dial(t, n, quiet+"SUB work q 1\r\n")
-	steady.sync()
+	steady := dial(t, n, wiretest.ConnectQuiet+"SUB work q 1\r\n")
+	steady.Sync()
 	go func() { received <- read(steady, false) }()
-	p := dial(t, n, quiet)
+	p := dial(t, n, wiretest.ConnectQuiet)
 	for range messages / batch {
-		p.send(strings.Repeat("PUB work 1\r\nx\r\n", batch))
-		p.sync()
+		p.Send(strings.Repeat("PUB work 1\r\nx\r\n", batch))
+		p.Sync()
 	}
 	close(stop)
 	total := 0
 	for range churners {
 		total += <-received
 	}
-	steady.send("PING\r\n")
+	steady.Send("PING\r\n")
 	if total += <-received; total != messages {
 		t.Errorf("the group received %d messages, want %d", total, messages)
 	}
@@ -233,26 +235,26 @@ func TestQueueMembersComeAndGo(t *testing.T) {
 func TestMemberThatIsRefused(t *testing.T) {
 	const messages = 2000
 	n := startNode(t, Options{})
-	steady := dial(t, n, quiet+"SUB work q 1\r\n")
-	steady.sync()
-	bad := dial(t, n, quiet+"SUB work q 1\r\n")
-	bad.sync()
-	bad.send("nonsense\r\n")
+	steady := dial(t, n, wiretest.ConnectQuiet+"SUB work q 1\r\n")
+	steady.Sync()
+	bad := dial(t, n, wiretest.ConnectQuiet+"SUB work q 1\r\n")
+	bad.Sync()
+	bad.Send("nonsense\r\n")
 	got := make(chan int)
 	go func() {
-		data, _ := io.ReadAll(bad.r)
+		data, _ := io.ReadAll(bad.Reader)
 		got <- strings.Count(string(data), "MSG ")
 	}()
-	p := dial(t, n, quiet)
+	p := dial(t, n, wiretest.ConnectQuiet)
 	for range messages {
-		p.send("PUB work 1\r\nx\r\n")
-		p.sync()
+		p.Send("PUB work 1\r\nx\r\n")
+		p.Sync()
 	}
-	steady.send("PING\r\n")
+	steady.Send("PING\r\n")
 	total := <-got
-	for line := steady.line(); line != "PONG"; line = steady.line() {
+	for line := steady.Line(); line != "PONG"; line = steady.Line() {
 		total++
-		steady.line()
+		steady.Line()
 	}
 	if total != messages {
 		t.Errorf("the group received %d messages, want %d", total, messages)
@@ -264,48 +266,48 @@ func TestMemberThatIsRefused(t *testing.T) {
 func TestOneMessageToManySubscriptions(t *testing.T) {
 	const subs, size = 300, 64 << 10
 	n := startTuned(t, Options{}, tuning{wideFanOut: 1 + rand.IntN(2)})
-	p := dial(t, n, quiet)
+	p := dial(t, n, wiretest.ConnectQuiet)
 	var b strings.Builder
 	for sid := range subs {
 		fmt.Fprintf(&b, "SUB s %d\r\n", sid)
 	}
-	p.send(b.String() + "UNSUB 0\r\n")
-	p.sync()
+	p.Send(b.String() + "UNSUB 0\r\n")
+	p.Sync()
 	payload := strings.Repeat("x", size)
-	for _, from := range []*peer{p, dial(t, n, quiet)} { // itself, and another
-		from.send(fmt.Sprintf("UNSUB 0\r\nPUB s %d\r\n%s\r\n", size, payload))
+	for _, from := range []*wiretest.Conn{p, dial(t, n, wiretest.ConnectQuiet)} { // itself, and another
+		from.Send(fmt.Sprintf("UNSUB 0\r\nPUB s %d\r\n%s\r\n", size, payload))
 		seen := make(map[string]bool)
 		for range subs - 1 {
-			fields := strings.Fields(p.line())
+			fields := strings.Fields(p.Line())
 			if len(fields) != 4 || fields[0] != "MSG" || seen[fields[2]] {
 				t.Fatalf("got %q", fields)
 			}
 			seen[fields[2]] = true
-			p.want(payload + "\r\n")
+			p.Want(payload + "\r\n")
 		}
-		p.sync()
+		p.Sync()
 	}
 }
 
 func TestQueueGroups(t *testing.T) {
 	const messages = 6000
 	n := startNode(t, Options{})
-	var members []*peer
+	var members []*wiretest.Conn
 	for range 3 {
-		p := dial(t, n, quiet+"SUB work q 1\r\nSUB work.> q 2\r\nSUB work other 3\r\n")
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+"SUB work q 1\r\nSUB work.> q 2\r\nSUB work other 3\r\n")
+		p.Sync()
 		members = append(members, p)
 	}
-	p := dial(t, n, quiet+strings.Repeat("PUB work 1\r\nx\r\n", messages))
-	p.sync()
+	p := dial(t, n, wiretest.ConnectQuiet+strings.Repeat("PUB work 1\r\nx\r\n", messages))
+	p.Sync()
 	counts := make(map[string]int)
 	for i, m := range members {
-		m.send("PING\r\n")
-		for line := m.line(); line != "PONG"; line = m.line() {
+		m.Send("PING\r\n")
+		for line := m.Line(); line != "PONG"; line = m.Line() {
 			sid := strings.Fields(line)[2]
 			counts[sid]++
 			counts[fmt.Sprint(i, " ", sid)]++
-			m.line()
+			m.Line()
 		}
 	}
 	if counts["1"] != messages || counts["3"] != messages || counts["2"] != 0 {
@@ -328,16 +330,16 @@ func TestManyReceivers(t *testing.T) {
 			"a": {"a"}, "b": {"b"}, "a.b": {"a.b"}, "a.*": {"a.b", "a.c"}, ">": subjects, "*": {"a", "b"},
 		}
 		names := rapid.SampledFrom([]string{"a", "b", "a.b", "a.*", ">", "*"})
-		var peers []*peer
+		var peers []*wiretest.Conn
 		want := make([]map[string]int, rapid.IntRange(1, 4).Draw(rt, "clients"))
 		published := rapid.SliceOfN(rapid.SampledFrom(subjects), 1, 40).Draw(rt, "published")
 		for i := range want {
 			want[i] = make(map[string]int)
-			p := dial(t, n, quiet)
+			p := dial(t, n, wiretest.ConnectQuiet)
 			sids := rapid.SliceOfNDistinct(rapid.SampledFrom([]int{1, 2, 3, 40, 50, 60, 700, 800}), 0, 6, rapid.ID)
 			for _, sid := range sids.Draw(rt, "sids") {
 				pattern := names.Draw(rt, "pattern")
-				p.send(fmt.Sprintf("SUB %s %d\r\n", pattern, sid))
+				p.Send(fmt.Sprintf("SUB %s %d\r\n", pattern, sid))
 				for k, s := range published {
 					for _, m := range patterns[pattern] {
 						if m == s {
@@ -346,21 +348,21 @@ func TestManyReceivers(t *testing.T) {
 					}
 				}
 			}
-			p.sync()
+			p.Sync()
 			peers = append(peers, p)
 		}
 		var b strings.Builder
 		for k, s := range published {
 			fmt.Fprintf(&b, "PUB %s %d\r\n%d\r\n", s, len(strconv.Itoa(k)), k)
 		}
-		sender := dial(t, n, quiet+b.String())
-		sender.sync()
+		sender := dial(t, n, wiretest.ConnectQuiet+b.String())
+		sender.Sync()
 		for i, p := range peers {
-			p.send("PING\r\n")
+			p.Send("PING\r\n")
 			got := make(map[string]int)
 			last := -1
-			for line := p.line(); line != "PONG"; line = p.line() {
-				payload := p.line()
+			for line := p.Line(); line != "PONG"; line = p.Line() {
+				payload := p.Line()
 				k, _ := strconv.Atoi(payload)
 				if k < last {
 					rt.Fatalf("client %d: message %d after %d", i, k, last)

@@ -68,7 +68,7 @@ func (n *Node) dial(ctx context.Context, a attempt) {
 	r := n.newRoute(nc, &a)
 	r.sole = sole
 	if !n.routes.add(r) {
-		nc.Close()
+		r.discard()
 		return
 	}
 	r.begin()

@@ -85,10 +85,7 @@ func (n *Node) beginDrain() {
 	n.log.Info("Draining: sending clients elsewhere")
 	n.drain.active.Store(true)
 	n.clients.hold(&transport.Ending{Reason: transport.ReasonDraining, Text: textDraining})
-	n.interest.withdrawQueues(n.engine, n.hasMembersElsewhere)
-	for _, c := range n.clients.all() {
-		c.avoid.set(endsSoon, true)
-	}
+	n.broker.SetDraining(true)
 	n.urls.setRetired(true)
 	n.routes.announce()
 	n.members.setState(membership.Draining)
@@ -122,12 +119,7 @@ func (n *Node) Undrain() error {
 	d.stop = nil
 	n.log.Info("Taking clients again")
 	d.active.Store(false)
-	for _, c := range n.clients.all() {
-		if c.Ending() == nil {
-			c.avoid.set(endsSoon, false)
-		}
-	}
-	n.interest.withdrawQueues(n.engine, func(topicKey) bool { return false })
+	n.broker.SetDraining(false)
 	n.clients.hold(nil)
 	n.urls.setRetired(false)
 	n.routes.announce()

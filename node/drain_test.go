@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/wire/wiretest"
 )
 
 // startDrainable runs members that are quick to send clients away.
@@ -37,11 +38,11 @@ func TestDrainAndBack(t *testing.T) {
 	nodes := startDrainable(t, 3, time.Millisecond)
 	a, b := nodes[0], nodes[1]
 	stay := dial(t, a, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
-	stay.want("PONG\r\n")
-	moved := dial(t, b, quiet+"SUB work crew 1\r\nPING\r\n")
-	moved.want("PONG\r\n")
-	keeps := dial(t, a, quiet+"SUB work crew 1\r\n")
-	keeps.sync()
+	stay.Want("PONG\r\n")
+	moved := dial(t, b, wiretest.ConnectQuiet+"SUB work crew 1\r\nPING\r\n")
+	moved.Want("PONG\r\n")
+	keeps := dial(t, a, wiretest.ConnectQuiet+"SUB work crew 1\r\n")
+	keeps.Sync()
 	waitForInterest(t, a, 1)
 	if err := a.DrainMember(t.Context(), b.ID(), false); err != nil {
 		t.Fatal(err)
@@ -50,17 +51,17 @@ func TestDrainAndBack(t *testing.T) {
 		t.Error("it does not drain")
 	}
 	own := b.Addr().String()
-	stay.wantInfo(func(urls []string, _ bool) bool {
+	stay.WantInfo(func(urls []string, _ bool) bool {
 		return len(urls) == 2 && !strings.Contains(strings.Join(urls, " "), own)
 	})
-	moved.wantEnd("")
+	moved.WantEnd("")
 	if err := b.DrainMember(t.Context(), b.ID(), false); err != nil {
 		t.Errorf("again: %v", err)
 	}
 	late := dial(t, b, "")
-	late.wantEnd("-ERR '" + textDraining + "'\r\n")
+	late.WantEnd("-ERR '" + textDraining + "'\r\n")
 	for _, n := range nodes {
-		eventually(t, "all know that it drains", func() bool { return stateOf(n, b.ID()) == membership.Draining })
+		wiretest.Eventually(t, "all know that it drains", func() bool { return stateOf(n, b.ID()) == membership.Draining })
 	}
 	if err := a.DrainMember(t.Context(), nodes[2].ID(), false); err == nil || !strings.Contains(err.Error(), "b drains") {
 		t.Errorf("a second server drains: %v", err)
@@ -68,11 +69,11 @@ func TestDrainAndBack(t *testing.T) {
 	if err := a.UndrainMember(t.Context(), b.ID()); err != nil {
 		t.Fatal(err)
 	}
-	stay.wantInfo(func(urls []string, _ bool) bool { return strings.Contains(strings.Join(urls, " "), own) })
-	back := dial(t, b, quiet+"SUB work crew 1\r\n")
-	back.sync()
+	stay.WantInfo(func(urls []string, _ bool) bool { return strings.Contains(strings.Join(urls, " "), own) })
+	back := dial(t, b, wiretest.ConnectQuiet+"SUB work crew 1\r\n")
+	back.Sync()
 	for _, n := range nodes {
-		eventually(t, "all know that it is back", func() bool { return stateOf(n, b.ID()) == membership.Active })
+		wiretest.Eventually(t, "all know that it is back", func() bool { return stateOf(n, b.ID()) == membership.Active })
 	}
 	if err := a.UndrainMember(t.Context(), b.ID()); err == nil {
 		t.Error("what does not drain was undrained")
@@ -83,18 +84,18 @@ func TestDrainAndBack(t *testing.T) {
 	if err := a.DrainMember(t.Context(), b.ID(), true); err != nil {
 		t.Errorf("by force: %v", err)
 	}
-	eventually(t, "the client goes", func() bool { return b.Stats().Connections == 0 })
+	wiretest.Eventually(t, "the client goes", func() bool { return b.Stats().Connections == 0 })
 }
 
 // TestUndrainKeepsClients takes a drain back before it has closed anybody.
 func TestUndrainKeepsClients(t *testing.T) {
 	nodes := startDrainable(t, 2, time.Hour)
 	a, b := nodes[0], nodes[1]
-	in := dial(t, b, quiet+"SUB work crew 1\r\n")
-	in.sync()
+	in := dial(t, b, wiretest.ConnectQuiet+"SUB work crew 1\r\n")
+	in.Sync()
 	waitForInterest(t, a, 1)
-	other := dial(t, a, quiet+"SUB work crew 1\r\n")
-	other.sync()
+	other := dial(t, a, wiretest.ConnectQuiet+"SUB work crew 1\r\n")
+	other.Sync()
 	waitForInterest(t, b, 1)
 	if err := b.Drain(t.Context(), false); err != nil {
 		t.Fatal(err)
@@ -104,13 +105,13 @@ func TestUndrainKeepsClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitForInterest(t, a, 1)
-	in.sync()
-	p := dial(t, b, quiet)
+	in.Sync()
+	p := dial(t, b, wiretest.ConnectQuiet)
 	for range 50 {
-		p.send("PUB work 2\r\nhi\r\n")
+		p.Send("PUB work 2\r\nhi\r\n")
 	}
-	p.sync()
-	in.want(message("work", "1", "hi")) // it is chosen again
+	p.Sync()
+	in.Want(wiretest.Msg("work", "1", "hi")) // it is chosen again
 	if err := b.Drain(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +151,7 @@ func TestDrainAllAtOnce(t *testing.T) {
 			}
 		}
 		for _, n := range nodes {
-			eventually(t, "nobody is known to drain", func() bool {
+			wiretest.Eventually(t, "nobody is known to drain", func() bool {
 				for _, r := range n.routes.list() {
 					if r.sendsAway() {
 						return false
@@ -165,13 +166,13 @@ func TestDrainAllAtOnce(t *testing.T) {
 func TestLameDuckAfterDrain(t *testing.T) {
 	nodes := startDrainable(t, 2, 100*time.Millisecond)
 	b := nodes[1]
-	p := dial(t, b, quiet)
-	p.sync()
+	p := dial(t, b, wiretest.ConnectQuiet)
+	p.Sync()
 	if err := b.Drain(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.LameDuck(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	p.wantEnd("")
+	p.WantEnd("")
 }

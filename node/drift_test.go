@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"shoal/membership"
+	"shoal/wire/wiretest"
 )
 
 func TestDrift(t *testing.T) {
 	alike := startMembers(t, 2)
 	other := startNode(t, Options{ServerName: "x", MaxPayload: 2 << 20, Cluster: ClusterOptions{
 		Host: "127.0.0.1", Port: RandomPort, GossipProfile: membership.Local, Join: []string{alike[0].ClusterAddr().String()}}})
-	eventually(t, "the difference is seen", func() bool {
+	wiretest.Eventually(t, "the difference is seen", func() bool {
 		for _, n := range append(alike, other) {
 			list := n.Drift()
 			if len(list) != 1 || list[0].Section != "limits" || len(list[0].Values) != 2 {
@@ -27,7 +28,7 @@ func TestDrift(t *testing.T) {
 	if err := other.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the difference is gone", func() bool { return len(alike[0].Drift()) == 0 })
+	wiretest.Eventually(t, "the difference is gone", func() bool { return len(alike[0].Drift()) == 0 })
 }
 
 func TestDigestsAreShort(t *testing.T) {

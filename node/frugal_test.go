@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/wire/wiretest"
 )
 
 // withFewFiles says that this process is the one that TestFewFiles has started.
@@ -73,7 +74,7 @@ func TestFewFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		clients = append(clients, nc)
-		nc.SetDeadline(time.Now().Add(patience))
+		nc.SetDeadline(time.Now().Add(wiretest.Timeout))
 		r := bufio.NewReader(nc)
 		info, err := r.ReadString('\n')
 		if err != nil {
@@ -109,7 +110,7 @@ func TestFewFiles(t *testing.T) {
 	for _, nc := range clients {
 		nc.Close()
 	}
-	eventually(t, "it accepts clients again", func() bool { return accepting() == "true" })
+	wiretest.Eventually(t, "it accepts clients again", func() bool { return accepting() == "true" })
 	if !come() {
 		t.Error("nobody can come any more")
 	}
@@ -131,14 +132,14 @@ func serveWithFewFiles(t *testing.T) {
 func TestRefusedInHaste(t *testing.T) {
 	n := startNode(t, Options{MaxConnections: -1, OpenFiles: 7}) // one lingering connection is more than an eighth
 	const lingerTime = 200 * time.Millisecond
-	eventually(t, "somebody who is refused, and stays, is closed in haste", func() bool {
+	wiretest.Eventually(t, "somebody who is refused, and stays, is closed in haste", func() bool {
 		began := time.Now()
 		nc, err := net.Dial("tcp", n.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer nc.Close()
-		nc.SetDeadline(began.Add(patience))
+		nc.SetDeadline(began.Add(wiretest.Timeout))
 		if said, err := io.ReadAll(nc); err != nil || !strings.HasSuffix(string(said), "-ERR 'maximum connections exceeded'\r\n") {
 			t.Fatalf("it gets %q, %v", said, err)
 		}

@@ -5,47 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"shoal/node/transport"
+	"shoal/node/pubsub"
 	"shoal/wire"
 	"shoal/wire/wiretest"
 )
-
-// newTape returns a connection that keeps what it is sent, in a file.
-func newTape(t testing.TB) sink {
-	t.Helper()
-	file, err := os.Create(filepath.Join(t.TempDir(), "tape"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { file.Close() })
-	return sink{file}
-}
-
-// rewind returns what the connection was sent, and forgets it.
-func (s sink) rewind(t testing.TB) []byte {
-	t.Helper()
-	if _, err := s.Seek(0, io.SeekStart); err != nil {
-		t.Fatal(err)
-	}
-	text, err := io.ReadAll(s.File)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Truncate(0); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Seek(0, io.SeekStart); err != nil {
-		t.Fatal(err)
-	}
-	return text
-}
 
 // traceTeller is a service of the system that tells traces as soon as the reader is done that has them.
 type traceTeller struct {
@@ -124,18 +91,11 @@ func FuzzPeer(f *testing.F) {
 	} {
 		f.Add([]byte(seed), []byte(seed))
 	}
-	tapes := []sink{newTape(f)} // the first is that of the peer
-	for range listeners {
-		tapes = append(tapes, newTape(f))
-	}
-	f.Fuzz(func(t *testing.T, input, choices []byte) { provoke(t, tapes, input, choices) })
+	f.Fuzz(provoke)
 }
 
 // provoke carries out one input of FuzzPeer on a node of its own.
-func provoke(t *testing.T, tapes []sink, input, choices []byte) {
-	for _, s := range tapes {
-		s.rewind(t) // an input that has failed leaves something
-	}
+func provoke(t *testing.T, input, choices []byte) {
 	g := new(traceTeller)
 	n, err := New(Options{
 		ServerName:    "n",
@@ -147,37 +107,36 @@ func provoke(t *testing.T, tapes []sink, input, choices []byte) {
 		t.Fatal(err)
 	}
 	g.client = n.Attach(g)
-	var clients []*client
-	must := func(c *client, text string) {
+	var tapes []*tape
+	var sessions []*pubsub.Session
+	must := func(p *tape, text string) {
 		t.Helper()
-		if _, err := feed(c, &c.conn, []byte(text)); err != nil {
-			t.Fatal(err)
+		if !p.feed([]byte(text)) {
+			t.Fatalf("closed after %.200q", text)
 		}
 	}
-	for i, l := range listeners {
-		c := n.newClient(tapes[1+i])
-		clients = append(clients, c)
-		must(c, as(l.account)+l.subscribe)
+	for _, l := range listeners {
+		p, s := playClient(n)
+		tapes, sessions = append(tapes, p), append(sessions, s)
+		must(p, as(l.account)+l.subscribe)
 	}
-	r := n.newRoute(tapes[0], nil)
-	r.greet()
-	if _, err := feed(r, &r.conn, []byte(aRoute("X")+"PONG\r\n")); err != nil {
-		t.Fatal(err)
-	}
+	r, _ := playRoute(n)
+	must(r, aRoute("X")+"PONG\r\n")
 	publish := func() {
 		for i, l := range listeners {
-			must(clients[i], l.publish)
+			must(tapes[i], l.publish)
 		}
 	}
 	publish()
-	owed := someOwed(n)
+	owed := "none"
+	if pending := pendingReplies(n); len(pending) > 0 {
+		owed = pending[0].Subject
+	}
 	if len(choices) > 1000 {
 		choices = choices[:1000] // or it takes long
 	}
-	if _, err := feed(r, &r.conn, []byte(wiretest.Routed(choices, owed))); err != nil {
-		t.Fatal(err)
-	}
-	_, _ = feed(r, &r.conn, bytes.ReplaceAll(input, []byte("OWED"), []byte(owed)))
+	must(r, wiretest.Routed(choices, owed))
+	r.feed(bytes.ReplaceAll(input, []byte("OWED"), []byte(owed)))
 	publish()
 	for range 3 { // what is told may be traced itself, but not for ever
 		tell := g.tell
@@ -187,51 +146,24 @@ func provoke(t *testing.T, tapes []sink, input, choices []byte) {
 		}
 	}
 
-	r.registered.Store(true) // so that nothing is dialled again
-	leave(t, &r.conn, tapes[0], wire.FromRoute)
-	for i, c := range clients {
-		leave(t, &c.conn, tapes[1+i], wire.FromServer)
-	}
-	if got := n.accounts.len(); got != 0 {
-		t.Fatalf("%d subscriptions are left", got)
-	}
-	if got := n.cacheBytes.Load(); got != 0 {
-		t.Fatalf("%d bytes of cache are left", got)
-	}
-}
-
-// someOwed returns a subject by which an account awaits an answer.
-func someOwed(n *Node) string {
-	for _, name := range []string{"A", "B"} {
-		r := &n.accounts.get(name).replies
-		r.mu.Lock()
-		for subject := range r.owed {
-			r.mu.Unlock()
-			return subject
+	sids := make([][]string, len(sessions))
+	for i, s := range sessions {
+		for _, sub := range s.Subscriptions() {
+			sids[i] = append(sids[i], sub.SID)
 		}
-		r.mu.Unlock()
 	}
-	return "none"
+	closeAll(t, n, append(tapes, r)...)
+	checkTape(t, r, wire.FromRoute, nil)
+	for i, p := range tapes {
+		checkTape(t, p, wire.FromServer, sids[i])
+	}
 }
 
-// leave ends a connection to a tape, and checks that it got whole operations, and messages only for subscriptions that it
-// has had.
-func leave(t *testing.T, c *conn, tape sink, role wire.Role) {
+// checkTape checks that a connection got whole operations, and a client only messages for its subscriptions.
+func checkTape(t *testing.T, tape *tape, role wire.Role, sids []string) {
 	t.Helper()
-	var sids []string
-	for _, s := range c.subs.all() {
-		sids = append(sids, s.sid)
-	}
-	c.unsubscribeAll()
-	if w := c.idle.Swap(nil); w != nil {
-		w.cache.forget()
-	}
-	if c.State().Pending > 0 {
-		t.Fatal("not everything is written")
-	}
-	c.handler.left(&transport.Ending{Reason: transport.ReasonClientClosed}, 0)
 	p := wire.Parser{Role: role, Headers: true, MaxControlLine: 32 << 20}
-	for text := tape.rewind(t); len(text) > 0; {
+	for text := []byte(tape.sent.String()); len(text) > 0; {
 		k, err := p.Next(text)
 		op := &p.Op
 		if err == nil && k == 0 {
@@ -247,7 +179,7 @@ func leave(t *testing.T, c *conn, tape sink, role wire.Role) {
 			}
 		}
 		if err != nil {
-			t.Fatalf("%s %d got %.200q: %v", c.handler.kind(), c.ID, text, err)
+			t.Fatalf("the connection with the subscriptions %q got %.200q: %v", sids, text, err)
 		}
 		text = text[k:]
 	}

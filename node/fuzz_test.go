@@ -1,10 +1,15 @@
 package node
 
 import (
-	"errors"
+	"io"
+	"net"
+	"slices"
+	"sync"
 	"testing"
 
+	"shoal/node/pubsub"
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 // tracedTail is what follows the subject of a message that is traced.
@@ -23,48 +28,25 @@ func (deaf) Traced(string, string, *MessageTrace)   {}
 // that nothing panics and that nothing is left of them in the end.
 func FuzzClient(f *testing.F) {
 	for _, d := range dialogues {
-		f.Add([]byte(d.send), []byte(quiet+"SUB > 1\r\nSUB a.* q 2\r\nUNSUB 2 3\r\nPUB a.b c 1\r\nx\r\n"), uint8(7))
+		f.Add([]byte(d.send), []byte(wiretest.ConnectQuiet+"SUB > 1\r\nSUB a.* q 2\r\nUNSUB 2 3\r\nPUB a.b c 1\r\nx\r\n"), uint8(7))
 	}
-	f.Add([]byte(quiet+"SUB a.* 1\r\nSUB a.b q 2\r\nHPUB a.b"+tracedTail), []byte(`CONNECT {"echo":false,"headers":true}`+
+	f.Add([]byte(wiretest.ConnectQuiet+"SUB a.* 1\r\nSUB a.b q 2\r\nHPUB a.b"+tracedTail), []byte(`CONNECT {"echo":false,"headers":true}`+
 		"\r\nSUB a.b 1\r\nHPUB a.b r"+tracedTail), uint8(20))
-	null := newSink(f)
 	n, err := New(Options{MaxPayload: 1 << 16})
 	if err != nil {
 		f.Fatal(err)
 	}
 	n.Attach(deaf{})
 	f.Fuzz(func(t *testing.T, a, b []byte, split uint8) {
-		one, two := n.newClient(null), n.newClient(null)
-		inputs := map[*client][]byte{one: a, two: b}
-		unread := make(map[*client][]byte)
-		for step := int(split)%64 + 1; len(inputs) > 0; {
-			for _, c := range []*client{one, two} {
-				rest, ok := inputs[c]
-				if !ok {
-					continue
-				}
-				k := min(step, len(rest))
-				inputs[c] = rest[k:]
-				left, err := feed(c, &c.conn, append(unread[c], rest[:k]...))
-				unread[c] = left
-				if err != nil || k == len(rest) {
-					delete(inputs, c)
-				}
-			}
+		one, _ := playClient(n)
+		two, _ := playClient(n)
+		for step := int(split)%64 + 1; len(a)+len(b) > 0; {
+			i, k := min(step, len(a)), min(step, len(b))
+			one.feed(a[:i])
+			two.feed(b[:k])
+			a, b = a[i:], b[k:]
 		}
-		for _, c := range []*client{one, two} {
-			c.unsubscribeAll()
-			if w := c.idle.Swap(nil); w != nil {
-				w.cache.forget()
-			}
-			c.left(&transport.Ending{Reason: transport.ReasonClientClosed}, 0)
-		}
-		if got := n.accounts.len(); got != 0 {
-			t.Fatalf("%d subscriptions are left", got)
-		}
-		if got := n.cacheBytes.Load(); got != 0 {
-			t.Fatalf("%d bytes of cache are left", got)
-		}
+		closeAll(t, n, one, two)
 	})
 }
 
@@ -83,74 +65,111 @@ func FuzzRoute(f *testing.F) {
 		f.Add([]byte(hello), []byte(seed))
 	}
 	f.Add([]byte(`CONNECT {"cluster":"C"}`+"\r\n"), []byte(`INFO {"server_id":"X","route_account":"$SYS","shoal":{"proto":1}}`+"\r\nRS+ a\r\nRMSG a 0\r\n\r\n"))
-	null := newSink(f)
 	n, err := New(Options{Cluster: ClusterOptions{Name: "C", Port: RandomPort, PoolSize: 2}})
 	if err != nil {
 		f.Fatal(err)
 	}
 	n.Attach(deaf{})
 	f.Fuzz(func(t *testing.T, hello, rest []byte) {
-		c := n.newClient(null)
-		if _, err := feed(c, &c.conn, []byte(quiet+"SUB a.b q 1\r\nSUB > 2\r\n")); err != nil {
-			t.Fatal(err)
-		}
 		for _, step := range []int{1 << 20, 1} {
-			r := n.newRoute(null, nil)
-			var unread []byte
-			var err error
+			c, _ := playClient(n)
+			if !c.feed([]byte(wiretest.ConnectQuiet + "SUB a.b q 1\r\nSUB > 2\r\n")) {
+				t.Fatal("the client was closed")
+			}
+			r, _ := playRoute(n)
 			for _, part := range [][]byte{hello, rest} {
-				for len(part) > 0 && err == nil {
-					k := min(step, len(part))
-					unread, err = feed(r, &r.conn, append(unread, part[:k]...))
-					part = part[k:]
+				for chunk := range slices.Chunk(part, step) {
+					r.feed(chunk)
 				}
 			}
-			r.registered.Store(true) // so that nothing is dialled again
-			r.unsubscribeAll()
-			if w := r.idle.Swap(nil); w != nil {
-				w.cache.forget()
-			}
-			r.left(&transport.Ending{Reason: transport.ReasonClientClosed}, 0)
-			if got := len(n.Routes()); got != 0 {
-				t.Fatalf("%d routes are left", got)
-			}
-		}
-		c.unsubscribeAll()
-		if w := c.idle.Swap(nil); w != nil {
-			w.cache.forget()
-		}
-		c.left(&transport.Ending{Reason: transport.ReasonClientClosed}, 0)
-		if got := n.accounts.len(); got != 0 {
-			t.Fatalf("%d subscriptions are left", got)
+			closeAll(t, n, r, c)
 		}
 	})
 }
 
-// feed is what conn.readAll does with one read. It returns what is left for the next.
-func feed(h handler, c *conn, b []byte) ([]byte, error) {
-	defer c.pause()
-	w := c.resume()
-	defer c.finish(w)
-	if len(b) > 0 {
-		if err := h.admit(b); err != nil {
-			return nil, err
+// tape is a connection that the test feeds read by read. It records all that it is sent.
+type tape struct {
+	net.Conn // receives
+
+	sent   wiretest.Log
+	input  chan []byte
+	rest   []byte        // of the last input
+	idle   chan struct{} // gets a value when the reader wants more
+	closed chan struct{}
+	once   sync.Once
+}
+
+// play starts the session that open makes on a new tape.
+func play(n *Node, open func(net.Conn) *pubsub.Session) (*tape, *pubsub.Session) {
+	p := &tape{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
+	p.Conn = transport.ToWriter(&p.sent)
+	s := open(p)
+	n.engine.Goroutines.Go(func() { s.Serve(nil) })
+	<-p.idle
+	return p, s
+}
+
+func playClient(n *Node) (*tape, *pubsub.Session) {
+	return play(n, func(nc net.Conn) *pubsub.Session { return &n.newClient(nc).Session })
+}
+
+func playRoute(n *Node) (*tape, *pubsub.Session) {
+	return play(n, func(nc net.Conn) *pubsub.Session {
+		r := n.newRoute(nc, nil)
+		r.greet()
+		return &r.Session
+	})
+}
+
+func (p *tape) Read(b []byte) (int, error) {
+	for len(p.rest) == 0 {
+		select {
+		case p.idle <- struct{}{}:
+		default:
+		}
+		select {
+		case p.rest = <-p.input:
+		case <-p.closed:
+			return 0, io.EOF
 		}
 	}
-	for len(b) > 0 {
-		k, err := w.parser.Next(b)
-		if err != nil {
-			return nil, err
-		}
-		if k == 0 {
-			break
-		}
-		if err := h.handle(w, &w.parser.Op); err != nil {
-			return nil, err
-		}
-		if w.interrupt != nil {
-			return nil, errors.New("compression begins")
-		}
-		b = b[k:]
+	n := copy(b, p.rest)
+	p.rest = p.rest[n:]
+	return n, nil
+}
+
+func (p *tape) Close() error {
+	p.once.Do(func() { close(p.closed) })
+	return nil
+}
+
+// feed returns when the reader has executed b. It reports whether the connection is still open.
+func (p *tape) feed(b []byte) bool {
+	select {
+	case p.input <- b:
+	case <-p.closed:
+		return false
 	}
-	return b, nil
+	select {
+	case <-p.idle:
+		return true
+	case <-p.closed:
+		return false
+	}
+}
+
+// closeAll closes the tapes, and checks that nothing has panicked and that nothing of their sessions is left.
+func closeAll(t *testing.T, n *Node, tapes ...*tape) {
+	t.Helper()
+	for _, p := range tapes {
+		p.Close()
+	}
+	n.engine.Goroutines.Wait()
+	s := n.Stats()
+	if s.PanickedClients+s.PanickedRoutes != 0 {
+		t.Fatal("a reader has panicked")
+	}
+	if subs := n.Index("").Subscriptions; subs != 0 || s.Routes != 0 || s.CacheBytes != 0 {
+		t.Fatalf("%d subscriptions, %d routes and %d bytes of cache are left", subs, s.Routes, s.CacheBytes)
+	}
 }

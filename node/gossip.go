@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/node/pubsub"
 	"shoal/wire"
 )
 
@@ -57,7 +58,7 @@ func (n *Node) routeInfo(r *route) *wire.ServerInfo {
 	}
 	info.Import, info.Export = opts.Permissions.Announced()
 	if n.system != nil {
-		info.Proto = traceProto
+		info.Proto = pubsub.TraceProto
 	}
 	if opts.Advertise != "" {
 		info.IP = "nats-route://" + net.JoinHostPort(n.routeHost, strconv.Itoa(n.routePort)) + "/"

@@ -24,9 +24,6 @@ var gossipLine = fmt.Sprintf("%s %d\r\n", gossipWord, membership.Version)
 
 const gossipWord = "GOSSIP"
 
-// errHandedOver is what a reader returns whose connection goes on as something else.
-var errHandedOver = errors.New("node: the connection is a stream of gossip")
-
 // errOldGossip is why a stream of gossip is refused that another version of shoal has opened. There will be a
 // route instead.
 var errOldGossip = errors.New("it gossips as another version of shoal does")
@@ -44,10 +41,8 @@ func beginsGossip(b []byte) (bool, error) {
 }
 
 // handOver gives the connection to the gossip of the node.
-func (r *route) handOver() {
-	r.pause()
-	r.Advance(len(gossipLine))
-	nc, rest := r.Hijack()
+func (r *route) handOver(nc net.Conn, unread []byte) {
+	rest := unread[len(gossipLine):]
 	r.node.engine.Alarms.Cancel(&r.handshake)
 	r.node.routes.forget(r)
 	leave := func() { r.newcomer.Leave() }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"shoal/node/pubsub"
 	"shoal/node/transport"
 	"shoal/wire"
 )
@@ -25,7 +26,7 @@ import (
 // How they prove to each other that they belong to the cluster is told in challenge.go.
 
 // connect carries out CONNECT of a peer that has dialled.
-func (r *route) connect(w *work, op *wire.Op) error {
+func (r *route) connect(op *wire.Op) error {
 	if r.attempt != nil || r.admitted {
 		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("CONNECT was not expected")}
 	}
@@ -46,21 +47,21 @@ func (r *route) connect(w *work, op *wire.Op) error {
 	if err := r.meet(o.Cluster, !o.ClusterDynamic, o.Shoal > 0); err != nil {
 		return err
 	}
-	r.trust(w)
-	r.conn.headers.Store(o.Headers)
+	r.trust()
+	r.SetPeer(pubsub.Peer{}, o.Headers)
 	return nil
 }
 
 // trust notes that the other side may be a peer. From here on it is taken at its word, and has a place for good.
-func (r *route) trust(w *work) {
+func (r *route) trust() {
 	r.admitted = true
-	r.configure(&w.parser)
+	r.Trust()
 	r.newcomer.Leave()
 }
 
 // info carries out INFO: the first one introduces the other side, later ones are news of it or of
 // others.
-func (r *route) info(w *work, op *wire.Op) error {
+func (r *route) info(op *wire.Op) error {
 	info, err := wire.ParseInfo(op.Arg)
 	if err != nil {
 		return err
@@ -76,9 +77,9 @@ func (r *route) info(w *work, op *wire.Op) error {
 	case info.Gateway != "":
 		return nil
 	case r.peer() == nil:
-		return r.introduce(w, info)
+		return r.introduce(info)
 	case r.awaitsInfo:
-		return r.introduceAgain(w, info)
+		return r.introduceAgain(info)
 	case !r.admitted:
 		return nil
 	case info.ID == r.peer().ID:
@@ -104,7 +105,7 @@ func checkClusterPort(info *wire.ServerInfo) error {
 }
 
 // introduce notes who is at the other side.
-func (r *route) introduce(w *work, info *wire.ServerInfo) error {
+func (r *route) introduce(info *wire.ServerInfo) error {
 	n := r.node
 	if err := checkClusterPort(info); err != nil && r.attempt != nil {
 		return &transport.Ending{Reason: transport.ReasonWrongPort, Err: err}
@@ -121,9 +122,7 @@ func (r *route) introduce(w *work, info *wire.ServerInfo) error {
 	}
 	r.isShoal = isShoal(info)
 	r.remote.Store(info)
-	r.conn.headers.Store(info.Headers)
-	label := nameIn(info)
-	r.conn.label.Store(&label)
+	r.SetPeer(pubsub.Peer{Label: nameIn(info), Name: ownName(info), Proto: info.Proto}, info.Headers)
 	name, fixed, err := r.commonName(info)
 	if err != nil && r.attempt != nil {
 		// It will refuse, so that both sides log why.
@@ -153,7 +152,7 @@ func (r *route) introduce(w *work, info *wire.ServerInfo) error {
 	}
 	if wantsCompression(mode) {
 		// The rest of what was read is compressed, so the reader has to come back first.
-		w.interrupt = r.switchOver
+		r.AfterOperation(r.switchOver)
 		return nil
 	}
 	switch {
@@ -163,7 +162,7 @@ func (r *route) introduce(w *work, info *wire.ServerInfo) error {
 	case r.proof.answer != "":
 		r.sendInfoAgain()
 	}
-	return r.acquainted(w)
+	return r.acquainted()
 }
 
 // sendConnect introduces the node to a server that it has dialled, under the name that the cluster will have.
@@ -200,7 +199,7 @@ func (r *route) switchOver() error {
 }
 
 // introduceAgain carries out the INFO at the start of a compressed stream, or with a proof.
-func (r *route) introduceAgain(w *work, info *wire.ServerInfo) error {
+func (r *route) introduceAgain(info *wire.ServerInfo) error {
 	if info.ID != r.peer().ID || isShoal(info) != r.isShoal {
 		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("INFO is of another server than the first one")}
 	}
@@ -215,12 +214,12 @@ func (r *route) introduceAgain(w *work, info *wire.ServerInfo) error {
 	if r.attempt != nil && wantsCompression(r.compression) {
 		r.SendLine(r.node.routeInfo(r).Append(nil))
 	}
-	return r.acquainted(w)
+	return r.acquainted()
 }
 
 // acquainted goes on when both sides have introduced themselves and agreed on what is to follow.
-func (r *route) acquainted(w *work) error {
-	r.trust(w)
+func (r *route) acquainted() error {
+	r.trust()
 	peer := r.peer()
 	if peer.Name == r.node.name {
 		// The newer one ends, and only because of a server that has shown that it belongs to the cluster.
@@ -242,7 +241,6 @@ func (r *route) acquainted(w *work) error {
 		// dials this node again, it tells nobody of it; when it is dialled, it does.
 		return &transport.Ending{Reason: transport.ReasonDuplicateRoute}
 	}
-	w.parser.DedicatedAccount = r.dedicatedAccount()
 	if r.isShoal && r.node.id < r.peer().ID { // this node is the judge
 		if err := r.register(); err != nil {
 			return err
@@ -253,7 +251,7 @@ func (r *route) acquainted(w *work) error {
 }
 
 // register makes the connection a route to its peer.
-func (r *route) register() error {
+func (r *route) register() *transport.Ending {
 	n := r.node
 	if n.targets.stopped(r.peer().ID) {
 		// It has said so on another connection, and is about to close this one.
@@ -268,14 +266,14 @@ func (r *route) register() error {
 	r.registered.Store(true)
 	n.engine.Alarms.Cancel(&r.handshake)
 	n.engine.Alarms.Set(&r.ping, time.Now().Add(n.firstRoutePing+rand.N(n.firstRoutePing/5)))
-	r.log(slog.LevelDebug, "Route registered")
+	r.Log(slog.LevelDebug, "Route registered")
 	if r.attempt != nil && r.attempt.pooled {
 		n.routes.poolDialed(r.peer().ID, r.attempt.poolIndex, true)
 	}
 	if first {
 		n.registered(r)
 	}
-	n.interest.snapshot(r)
+	r.Join()
 	for ; r.owed > 0; r.owed-- {
 		r.SendLine(pongLine)
 	}

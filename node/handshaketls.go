@@ -26,7 +26,6 @@ func (c *client) agree(t *TLSOptions) error {
 			return err
 		}
 		if !transport.StartsTLS(c.Unread()) {
-			c.early = len(c.Unread()) > 0
 			return nil
 		}
 	}

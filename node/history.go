@@ -5,6 +5,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"shoal/node/pubsub"
 )
 
 // The node remembers for a while how much its clients have sent and received, and how much goes over each
@@ -34,8 +36,8 @@ type history struct {
 
 	// The counters as they were at the time of the last sample.
 	last     time.Time
-	clients  traffic
-	byRoute  map[uint64]traffic
+	clients  pubsub.Stats
+	byRoute  map[uint64]pubsub.SessionState
 	subjects subjectRates
 }
 
@@ -56,10 +58,10 @@ func (h *history) run(ctx context.Context, n *Node) {
 
 // take takes a sample.
 func (h *history) take(n *Node, now time.Time) {
-	_, clients := n.clients.total()
-	byRoute := make(map[uint64]traffic)
+	clients := n.broker.Stats()
+	byRoute := make(map[uint64]pubsub.SessionState)
 	for _, r := range n.routes.registered() {
-		byRoute[r.ID] = r.traffic()
+		byRoute[r.ID] = r.State()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,21 +76,21 @@ func (h *history) take(n *Node, now time.Time) {
 		}
 		h.samples = append(h.samples, Sample{
 			Time:     now.UnixMilli(),
-			InMsgs:   per(clients.traffic.inMsgs, h.clients.inMsgs),
-			OutMsgs:  per(clients.traffic.outMsgs, h.clients.outMsgs),
-			InBytes:  per(clients.traffic.inBytes, h.clients.inBytes),
-			OutBytes: per(clients.traffic.outBytes, h.clients.outBytes),
+			InMsgs:   per(clients.InMsgs, h.clients.InMsgs),
+			OutMsgs:  per(clients.OutMsgs, h.clients.OutMsgs),
+			InBytes:  per(clients.InBytes, h.clients.InBytes),
+			OutBytes: per(clients.OutBytes, h.clients.OutBytes),
 		})
 		h.routes = make(map[uint64]rate, len(byRoute))
 		for id, t := range byRoute {
 			before := h.byRoute[id]
 			h.routes[id] = rate{
-				msgs:  per(t.inMsgs+t.outMsgs, before.inMsgs+before.outMsgs),
-				bytes: per(t.inBytes+t.outBytes, before.inBytes+before.outBytes),
+				msgs:  per(t.InMsgs+t.OutMsgs, before.InMsgs+before.OutMsgs),
+				bytes: per(t.InBytes+t.OutBytes, before.InBytes+before.OutBytes),
 			}
 		}
 	}
-	h.last, h.clients, h.byRoute = now, clients.traffic, byRoute
+	h.last, h.clients, h.byRoute = now, clients, byRoute
 	h.subjects.take(n, now)
 }
 

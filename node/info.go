@@ -83,7 +83,7 @@ func (n *Node) infoFor(c *client, urls []string, connected bool) *wire.ServerInf
 		Port:         a.port,
 		Headers:      !n.options().NoHeaders,
 		AuthRequired: authenticator != nil && (connected || authenticator.Anonymous(c.connectionType()) == nil),
-		MaxPayload:   c.maxPayload(),
+		MaxPayload:   c.MaxPayload(),
 		ClientID:     c.ID,
 		ClientIP:     c.IP(),
 		ConnectURLs:  urls,
@@ -109,9 +109,8 @@ func (n *Node) infoFor(c *client, urls []string, connected bool) *wire.ServerInf
 		}
 	}
 	if connected {
-		account := c.home.Load()
-		info.RemoteAccount = account.name
-		info.AccountIsSystem = account == n.accounts.system
+		info.RemoteAccount = c.Account()
+		info.AccountIsSystem = info.RemoteAccount == n.options().SystemAccount
 	}
 	return info
 }

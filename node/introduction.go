@@ -25,7 +25,7 @@ func (c *client) introduction() introduction {
 
 // user returns who the client turned out to be, as it may be shown.
 func (c *client) user() string {
-	switch id := c.identity.Load(); {
+	switch id := c.Identity(); {
 	case id == nil:
 		return ""
 	case id.User == "" && c.introduction().token:

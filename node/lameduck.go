@@ -35,14 +35,12 @@ func (n *Node) LameDuck(ctx context.Context) error {
 	n.port.Close()
 	n.webPort.close()
 	n.clients.refuse(&transport.Ending{Reason: transport.ReasonServerShutdown})
+	n.broker.SetDraining(true)
 	if n.routeListener != nil {
 		n.withdraw(false)
 		n.members.setState(membership.LameDuck)
 	}
 	clients := n.clients.all()
-	for _, c := range clients {
-		c.avoid.set(endsSoon, true)
-	}
 	n.urls.retire()
 	if len(clients) > 0 {
 		n.pause(ctx, n.options().LameDuckGrace)

@@ -14,25 +14,26 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 func TestShutdownEndsClientsWithoutAWord(t *testing.T) {
 	n := startNode(t, Options{})
-	p := dial(t, n, quiet+"SUB a 1\r\n")
-	p.sync()
+	p := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\n")
+	p.Sync()
 	pipe, err := n.InProcessConn()
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := newPeer(t, pipe, quiet)
-	q.sync()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	q := wiretest.Open(t, pipe, wiretest.ConnectQuiet)
+	q.Sync()
+	ctx, cancel := context.WithTimeout(context.Background(), wiretest.Timeout)
 	defer cancel()
 	if err := n.Shutdown(ctx); err != nil {
 		t.Fatal(err)
 	}
-	p.wantEnd("")
-	q.wantEnd("")
+	p.WantEnd("")
+	q.WantEnd("")
 	if _, err := n.InProcessConn(); err == nil {
 		t.Error("a stopped node gave a connection")
 	}
@@ -56,17 +57,17 @@ func TestContextEndsNode(t *testing.T) {
 	if err := n.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
-	p := dial(t, n, quiet)
-	p.sync()
+	p := dial(t, n, wiretest.ConnectQuiet)
+	p.Sync()
 	cancel()
-	p.wantEnd("")
+	p.WantEnd("")
 	<-n.Done()
 }
 
 func TestShutdownGivesUpOnConsumersThatDoNotRead(t *testing.T) {
 	n := startNode(t, Options{})
-	dial(t, n, quiet+"SUB s 1\r\n").sync()
-	p := dial(t, n, quiet)
+	dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n").Sync()
+	p := dial(t, n, wiretest.ConnectQuiet)
 	publishUntil(t, p, "s", 512<<10, func() bool { return n.Stats().PendingBytes > 8<<20 })
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -151,7 +152,7 @@ func TestAuthentication(t *testing.T) {
 		{"half a CONNECT", "CONNECT {", late, true},
 	}
 	// Whoever is to be in time has more of it than a machine may make him wait.
-	n := startNode(t, Options{Authenticator: users, AuthTimeout: patience})
+	n := startNode(t, Options{Authenticator: users, AuthTimeout: wiretest.Timeout})
 	hasty := startNode(t, Options{Authenticator: users, AuthTimeout: 200 * time.Millisecond})
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -161,9 +162,9 @@ func TestAuthentication(t *testing.T) {
 			}
 			p := dial(t, at, test.send)
 			if test.ends {
-				p.wantEnd(test.want)
+				p.WantEnd(test.want)
 			} else {
-				p.want(test.want)
+				p.Want(test.want)
 			}
 		})
 	}
@@ -194,11 +195,11 @@ func TestTraceHidesSecrets(t *testing.T) {
 		Logger:           slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: LevelTrace})),
 	})
 	p := dial(t, n, `CONNECT {"verbose":false,"user":"u","pass":"geheim","auth_token":"geheim","name":"app"}`+"\r\n")
-	p.send("SUB a 1\r\nPUB a 6\r\nsecret\r\n")
-	p.want(message("a", "1", "secret"))
-	p.sync()
-	dial(t, n, `CONNECT {"pass":"geheim"`+"\r\n").wantEnd("")
-	eventually(t, "the connection's end is logged", func() bool {
+	p.Send("SUB a 1\r\nPUB a 6\r\nsecret\r\n")
+	p.Want(wiretest.Msg("a", "1", "secret"))
+	p.Sync()
+	dial(t, n, `CONNECT {"pass":"geheim"`+"\r\n").WantEnd("")
+	wiretest.Eventually(t, "the connection's end is logged", func() bool {
 		return strings.Contains(log.String(), "Protocol Violation")
 	})
 	for _, want := range []string{"<<- [PUB a 6]", `MSG_PAYLOAD: [\"secr\"]...`, "->> [MSG a 1 6]", "->> [PONG]", "[REDACTED]"} {
@@ -217,15 +218,15 @@ func TestInProcessConn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := newPeer(t, nc, quiet+"SUB a 1\r\n")
-	p.sync()
-	q := dial(t, n, quiet)
+	p := wiretest.Open(t, nc, wiretest.ConnectQuiet+"SUB a 1\r\n")
+	p.Sync()
+	q := dial(t, n, wiretest.ConnectQuiet)
 	payload := strings.Repeat("x", 100000)
-	q.send("PUB a 100000\r\n" + payload + "\r\n")
-	p.want(message("a", "1", payload))
-	p.send("PUB b 1\r\n")
-	p.send("!\r\n")
-	p.sync()
+	q.Send("PUB a 100000\r\n" + payload + "\r\n")
+	p.Want(wiretest.Msg("a", "1", payload))
+	p.Send("PUB b 1\r\n")
+	p.Send("!\r\n")
+	p.Sync()
 }
 
 // TestManyConnectionsComeAndGo leaves nothing behind.
@@ -244,7 +245,7 @@ func TestManyConnectionsComeAndGo(t *testing.T) {
 			if i%3 != 0 {
 				return
 			}
-			nc.SetReadDeadline(time.Now().Add(patience))
+			nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 			for r := bufio.NewReader(nc); ; {
 				line, err := r.ReadString('\n')
 				if err != nil {
@@ -258,7 +259,7 @@ func TestManyConnectionsComeAndGo(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	eventually(t, "all are gone", func() bool {
+	wiretest.Eventually(t, "all are gone", func() bool {
 		s := n.Stats()
 		return s.Connections == 0 && s.Subscriptions == 0 && s.PendingBytes == 0
 	})
@@ -270,25 +271,23 @@ func TestManyConnectionsComeAndGo(t *testing.T) {
 // TestRestLosesNothing rests a reader all the time while its client is talking.
 func TestRestLosesNothing(t *testing.T) {
 	n := startNode(t, Options{})
-	p := dial(t, n, quiet+"SUB echo 1\r\n")
-	p.sync()
+	p := dial(t, n, wiretest.ConnectQuiet+"SUB echo 1\r\n")
+	p.Sync()
 	c := n.clients.all()[0]
 	for i := range 300 {
 		half := fmt.Sprintf("PUB echo %d\r\n%d", len(fmt.Sprint(i)), i)
-		p.send(half[:i%len(half)])
-		c.lastIn.Add(1) // as if something had come
-		c.rest()
-		p.send(half[i%len(half):] + "\r\n")
-		p.want(message("echo", "1", fmt.Sprint(i)))
+		p.Send(half[:i%len(half)])
+		rest(c)
+		p.Send(half[i%len(half):] + "\r\n")
+		p.Want(wiretest.Msg("echo", "1", fmt.Sprint(i)))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), wiretest.Timeout)
 	defer cancel()
-	c.lastIn.Add(1)
-	c.rest()
+	rest(c)
 	if err := n.Shutdown(ctx); err != nil {
 		t.Fatal(err)
 	}
-	p.wantEnd("")
+	p.WantEnd("")
 }
 
 // meeting is a connection that cannot be closed unless others are as well.
@@ -318,7 +317,7 @@ func TestCutTogether(t *testing.T) {
 		}
 		go func() {
 			defer n.engine.Goroutines.Done() // clients.add has counted it
-			c.conn.serve()
+			c.Serve(nil)
 		}()
 	}
 	over := make(chan struct{})
@@ -331,4 +330,10 @@ func TestCutTogether(t *testing.T) {
 	case <-time.After(10 * time.Second):
 		t.Fatal("the first one waits for the second one")
 	}
+}
+
+// rest makes the reader of a client give up its cache and its goroutine, as after a long silence.
+func rest(c *client) {
+	c.CheckPing(time.Now().Add(time.Minute), time.Hour, 0) // with these limits it neither pings nor ends the client
+	c.Wake()
 }

@@ -14,6 +14,7 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 const authViolation = "-ERR 'Authorization Violation'\r\n"
@@ -60,16 +61,16 @@ func guessAt(t *testing.T, port net.Addr, ip string, f *auth.Failures, line func
 		close(stop)
 		guessing.Wait()
 	})
-	eventually(t, "the address is suspect", func() bool { return f.Suspects(ip, time.Now()) })
+	wiretest.Eventually(t, "the address is suspect", func() bool { return f.Suspects(ip, time.Now()) })
 }
 
 // attempts returns how often somebody has to try to log in from an address until it is let in.
 func attempts(t *testing.T, n *Node, ip, user string) int {
 	t.Helper()
 	for i := range 10 {
-		p := newPeer(t, dialFrom(t, n, ip), login(user, "p")+"PING\r\n")
-		p.nc.SetReadDeadline(time.Now().Add(patience))
-		if line, _ := p.r.ReadString('\n'); line == "PONG\r\n" {
+		p := wiretest.Open(t, dialFrom(t, n, ip), login(user, "p")+"PING\r\n")
+		p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
+		if line, _ := p.Reader.ReadString('\n'); line == "PONG\r\n" {
 			return i + 1
 		}
 	}
@@ -115,15 +116,15 @@ func TestManyUsersAtOnce(t *testing.T) {
 		list[i] = auth.User{Name: fmt.Sprint("u", i), Password: string(hash)}
 	}
 	n := startNode(t, Options{Authenticator: users(t, list...)})
-	all := make([]*peer, len(list))
+	all := make([]*wiretest.Conn, len(list))
 	for i := range list {
 		all[i] = dial(t, n, "")
 	}
 	for i, p := range all {
-		p.send(login(list[i].Name, "p") + "PING\r\n")
+		p.Send(login(list[i].Name, "p") + "PING\r\n")
 	}
 	for _, p := range all {
-		p.want("PONG\r\n")
+		p.Want("PONG\r\n")
 	}
 }
 
@@ -144,14 +145,14 @@ func TestGuessesAreRationed(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			n := startNode(t, Options{Authenticator: tt.authenticator})
 			start := time.Now()
-			var all []*peer
+			var all []*wiretest.Conn
 			for i := range guesses {
 				all = append(all, dial(t, n, fmt.Sprintf(`CONNECT {"user":"u","pass":"%d","auth_token":"%d"}`+"\r\n", i, i)))
 			}
 			answered := 0
 			for _, p := range all {
-				p.nc.SetReadDeadline(time.Now().Add(patience))
-				if got, _ := io.ReadAll(p.r); len(got) > 0 {
+				p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
+				if got, _ := io.ReadAll(p.Reader); len(got) > 0 {
 					answered++
 				}
 			}
@@ -193,8 +194,8 @@ func TestRestartWhileSomebodyGuesses(t *testing.T) {
 			n := startNode(t, Options{Authenticator: tt.authenticator})
 			guess(t, n, "127.0.0.2", tt.victim)
 			for _, user := range list {
-				p := newPeer(t, dialFrom(t, n, "127.0.0.2"), tt.login(user.Name)+"PING\r\n")
-				p.want("PONG\r\n")
+				p := wiretest.Open(t, dialFrom(t, n, "127.0.0.2"), tt.login(user.Name)+"PING\r\n")
+				p.Want("PONG\r\n")
 			}
 		})
 	}
@@ -208,9 +209,9 @@ func TestSecondLoginThatFails(t *testing.T) {
 		n.failures.Failed("127.0.0.1", time.Now())
 	}
 	p := dial(t, n, login("u", "p")+"SUB a 1\r\nPUB a 2\r\nhi\r\n"+login("u", "wrong"))
-	p.want(message("a", "1", "hi"))
-	eventually(t, "nobody subscribes", func() bool { return n.accounts.len() == 0 })
-	p.wantEnd(authViolation)
+	p.Want(wiretest.Msg("a", "1", "hi"))
+	wiretest.Eventually(t, "nobody subscribes", func() bool { return n.Index("").Subscriptions == 0 })
+	p.WantEnd(authViolation)
 }
 
 // from dials from an address.
@@ -231,51 +232,51 @@ func dialFrom(t testing.TB, n *Node, ip string) net.Conn {
 // others get in, and nobody ends who is in.
 func TestSilentConnectionsGiveWay(t *testing.T) {
 	const most = 10
-	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), MaxConnections: most, AuthTimeout: patience})
+	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), MaxConnections: most, AuthTimeout: wiretest.Timeout})
 	flood := func() {
 		for range 3 * most {
 			dialFrom(t, n, "127.0.0.2")
 		}
 	}
 	flood()
-	var in []*peer
+	var in []*wiretest.Conn
 	for range most {
 		p := dial(t, n, login("u", "p"))
-		p.sync()
+		p.Sync()
 		in = append(in, p)
 	}
 	flood()
-	dial(t, n, "").wantEnd("-ERR 'maximum connections exceeded'\r\n")
+	dial(t, n, "").WantEnd("-ERR 'maximum connections exceeded'\r\n")
 	for _, p := range in {
-		p.sync()
+		p.Sync()
 	}
-	in[0].nc.Close()
-	eventually(t, "its place is free", func() bool { return n.Stats().Connections == most-1 })
-	dial(t, n, login("u", "p")).sync()
+	in[0].Conn.Close()
+	wiretest.Eventually(t, "its place is free", func() bool { return n.Stats().Connections == most-1 })
+	dial(t, n, login("u", "p")).Sync()
 }
 
 // TestLateClient has a client come when the node has begun to stop. It is heard out like others.
 func TestLateClient(t *testing.T) {
 	n := startNode(t, Options{})
-	sub := dial(t, n, quiet+"SUB a 1\r\n")
-	sub.sync()
+	sub := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\n")
+	sub.Sync()
 	n.clients.hold(&transport.Ending{Reason: transport.ReasonServerShutdown})
-	dial(t, n, quiet+"PUB a 2\r\nhi\r\n")
-	sub.want(message("a", "1", "hi"))
+	dial(t, n, wiretest.ConnectQuiet+"PUB a 2\r\nhi\r\n")
+	sub.Want(wiretest.Msg("a", "1", "hi"))
 }
 
 // TestFewerConnections has a node be told that there may be fewer clients.
 func TestFewerConnections(t *testing.T) {
-	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), AuthTimeout: patience})
+	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), AuthTimeout: wiretest.Timeout})
 	silent := dial(t, n, "")
 	first := dial(t, n, login("u", "p"))
-	first.sync()
+	first.Sync()
 	second := dial(t, n, login("u", "p"))
-	second.sync()
+	second.Sync()
 	reload(t, n, func(o *Options) { o.MaxConnections = 2 })
-	silent.wantEnd("-ERR 'maximum connections exceeded'\r\n")
-	second.sync()
+	silent.WantEnd("-ERR 'maximum connections exceeded'\r\n")
+	second.Sync()
 	reload(t, n, func(o *Options) { o.MaxConnections = 1 })
-	second.wantEnd("-ERR 'maximum connections exceeded'\r\n")
-	first.sync()
+	second.WantEnd("-ERR 'maximum connections exceeded'\r\n")
+	first.Sync()
 }

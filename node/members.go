@@ -159,7 +159,7 @@ func (m *members) follow(member *membership.Member, now time.Time) {
 		}
 	case membership.Suspect:
 		for _, r := range routes {
-			r.vigil.begin()
+			r.Watch()
 			r.probe(suspectTime)
 		}
 	case membership.Failed:
@@ -168,7 +168,7 @@ func (m *members) follow(member *membership.Member, now time.Time) {
 			if r.reach() == unreachable {
 				within = 0
 			}
-			r.vigil.begin()
+			r.Watch()
 			r.probe(within)
 		}
 	case membership.Left:

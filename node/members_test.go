@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/wire/wiretest"
 )
 
 // startMembers runs nodes that find each other by gossip, of which they know the first one.
@@ -38,7 +39,7 @@ func TestMeshByGossip(t *testing.T) {
 	nodes := startMembers(t, 4)
 	wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
 	for _, n := range nodes {
-		eventually(t, "all members are known as alive and active", func() bool {
+		wiretest.Eventually(t, "all members are known as alive and active", func() bool {
 			alive := 0
 			for _, m := range n.Members() {
 				if m.Liveness == membership.Alive && m.State == membership.Active {
@@ -54,7 +55,7 @@ func TestMeshByGossip(t *testing.T) {
 	}
 	waitForMesh(t, nodes[:3])
 	for _, n := range nodes[:3] {
-		eventually(t, "the member has left", func() bool {
+		wiretest.Eventually(t, "the member has left", func() bool {
 			for _, m := range n.Members() {
 				if m.ID == gone.ID() {
 					return m.Liveness == membership.Left
@@ -76,7 +77,7 @@ func TestRouteSaysGoodbye(t *testing.T) {
 	}
 	gone.withdraw(true)
 	for _, n := range nodes[:2] {
-		eventually(t, "the peer knows", func() bool {
+		wiretest.Eventually(t, "the peer knows", func() bool {
 			routes := n.routes.to(gone.ID())
 			return len(routes) == 0 || routes[0].leaving.Load()
 		})
@@ -85,7 +86,7 @@ func TestRouteSaysGoodbye(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range nodes[:2] {
-		eventually(t, "the member has left", func() bool {
+		wiretest.Eventually(t, "the member has left", func() bool {
 			m, ok := n.members.cluster.Load().Member(gone.ID())
 			if !ok || m.Liveness == membership.Suspect || m.Liveness == membership.Failed {
 				t.Fatalf("%s takes it for %v (known %v)", n.Name(), m.Liveness, ok)
@@ -98,18 +99,18 @@ func TestRouteSaysGoodbye(t *testing.T) {
 // TestFirstMessageAfterJoin checks that a node that joins by gossip waits for the interest of all.
 func TestFirstMessageAfterJoin(t *testing.T) {
 	nodes := startMembers(t, 3)
-	var subs []*peer
+	var subs []*wiretest.Conn
 	for _, n := range nodes {
-		s := dial(t, n, quiet+"SUB first 1\r\n")
-		s.sync()
+		s := dial(t, n, wiretest.ConnectQuiet+"SUB first 1\r\n")
+		s.Sync()
 		subs = append(subs, s)
 	}
 	for i := range 5 {
 		n := startMember(t, fmt.Sprintf("late%d", i), nodes[i%3])
-		p := dial(t, n, quiet+"PUB first 2\r\nhi\r\n")
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+"PUB first 2\r\nhi\r\n")
+		p.Sync()
 		for _, s := range subs {
-			s.want(message("first", "1", "hi"))
+			s.Want(wiretest.Msg("first", "1", "hi"))
 		}
 	}
 }
@@ -140,8 +141,8 @@ func TestDuplicateNameStopsTheNewcomer(t *testing.T) {
 // TestRefusedServersInTheLog has servers be refused again and again that have the name of a running one, or belong to another
 // cluster. Neither side tells of each attempt.
 func TestRefusedServersInTheLog(t *testing.T) {
-	var log, otherLog logBuffer
-	logged := func(l *logBuffer) *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+	var log, otherLog wiretest.Log
+	logged := func(l *wiretest.Log) *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 	cluster := ClusterOptions{Host: "127.0.0.1", Port: RandomPort, Name: "C", GossipProfile: membership.Local}
 	a := startNode(t, Options{ServerName: "same", Cluster: cluster, Logger: logged(&log)})
 	for began := time.Now().UnixMilli(); time.Now().UnixMilli() == began; {
@@ -149,7 +150,7 @@ func TestRefusedServersInTheLog(t *testing.T) {
 	}
 	cluster.Join = []string{a.ClusterAddr().String()}
 	newcomers := 0
-	eventually(t, "the older one tells of a newcomer", func() bool {
+	wiretest.Eventually(t, "the older one tells of a newcomer", func() bool {
 		b, err := New(Options{Host: "127.0.0.1", Port: RandomPort, ServerName: "same", Cluster: cluster})
 		if err != nil {
 			t.Fatal(err)
@@ -166,7 +167,7 @@ func TestRefusedServersInTheLog(t *testing.T) {
 	cluster.Join, cluster.Name, cluster.NoGossip, cluster.Routes = nil, "D", true, []*url.URL{routeURL(a)}
 	other := startNode(t, Options{ServerName: "other", Cluster: cluster, Logger: logged(&otherLog)})
 	const attempts = 5
-	eventually(t, "it has tried some times", func() bool { return other.Peers()[0].Attempts >= attempts })
+	wiretest.Eventually(t, "it has tried some times", func() bool { return other.Peers()[0].Attempts >= attempts })
 	if got := otherLog.String(); !strings.Contains(got, "level=ERROR") || strings.Count(got, "level=ERROR") >= attempts {
 		t.Errorf("after some attempts to join another cluster:\n%s", got)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 // startMesh runs nodes that know only the first one of them, and waits until they are a full mesh.
@@ -39,7 +40,7 @@ func routeURL(n *Node) *url.URL {
 func waitForMesh(t testing.TB, nodes []*Node) {
 	t.Helper()
 	for _, n := range nodes {
-		eventually(t, fmt.Sprintf("%s has %d routes", n.Name(), len(nodes)-1), func() bool {
+		wiretest.Eventually(t, fmt.Sprintf("%s has %d routes", n.Name(), len(nodes)-1), func() bool {
 			routes := n.Routes()
 			for _, r := range routes {
 				if !r.Synchronized {
@@ -54,7 +55,7 @@ func waitForMesh(t testing.TB, nodes []*Node) {
 // waitForInterest waits until a node knows of that many subscriptions of its peers.
 func waitForInterest(t testing.TB, n *Node, subscriptions int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s knows %d subscriptions", n.Name(), subscriptions), func() bool {
+	wiretest.Eventually(t, fmt.Sprintf("%s knows %d subscriptions", n.Name(), subscriptions), func() bool {
 		sum := 0
 		for _, r := range n.Routes() {
 			sum += r.Subscriptions
@@ -64,11 +65,11 @@ func waitForInterest(t testing.TB, n *Node, subscriptions int) {
 }
 
 // subscribeEverywhere returns a subscriber to "all" on every node.
-func subscribeEverywhere(t testing.TB, nodes []*Node) (subs []*peer) {
+func subscribeEverywhere(t testing.TB, nodes []*Node) (subs []*wiretest.Conn) {
 	t.Helper()
 	for _, n := range nodes {
-		s := dial(t, n, quiet+"SUB all 1\r\n")
-		s.sync()
+		s := dial(t, n, wiretest.ConnectQuiet+"SUB all 1\r\n")
+		s.Sync()
 		subs = append(subs, s)
 	}
 	return subs
@@ -76,68 +77,68 @@ func subscribeEverywhere(t testing.TB, nodes []*Node) (subs []*peer) {
 
 // wantEverybodyReached publishes on every node, once all know of those subscribers, and wants each to
 // get each message.
-func wantEverybodyReached(t testing.TB, nodes []*Node, subs []*peer) {
+func wantEverybodyReached(t testing.TB, nodes []*Node, subs []*wiretest.Conn) {
 	t.Helper()
 	for _, n := range nodes {
 		waitForInterest(t, n, len(nodes)-1)
 	}
 	for _, n := range nodes {
-		p := dial(t, n, quiet+"PUB all 2\r\nhi\r\n")
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+"PUB all 2\r\nhi\r\n")
+		p.Sync()
 		for _, s := range subs {
-			s.want(message("all", "1", "hi"))
+			s.Want(wiretest.Msg("all", "1", "hi"))
 		}
 	}
 }
 
 func TestMeshFromOneSeed(t *testing.T) {
 	nodes := startMesh(t, 5)
-	var subs []*peer
+	var subs []*wiretest.Conn
 	for _, n := range nodes {
-		p := dial(t, n, quiet+"SUB greet.* 7\r\n")
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+"SUB greet.* 7\r\n")
+		p.Sync()
 		subs = append(subs, p)
 	}
 	for _, n := range nodes {
 		waitForInterest(t, n, len(nodes)-1)
 	}
 	for _, n := range nodes {
-		p := dial(t, n, quiet+"PUB greet.all 5\r\nhello\r\nPUB greet.all back 2\r\nhi\r\n")
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+"PUB greet.all 5\r\nhello\r\nPUB greet.all back 2\r\nhi\r\n")
+		p.Sync()
 		for _, s := range subs {
-			s.want(message("greet.all", "7", "hello") + "MSG greet.all 7 back 2\r\nhi\r\n")
+			s.Want(wiretest.Msg("greet.all", "7", "hello") + "MSG greet.all 7 back 2\r\nhi\r\n")
 		}
 	}
 	for _, s := range subs {
-		s.sync()
+		s.Sync()
 	}
 }
 
 // TestQueueGroupAcrossMesh checks that of all members, wherever they are, one gets each message.
 func TestQueueGroupAcrossMesh(t *testing.T) {
 	nodes := startMesh(t, 3)
-	var members []*peer
+	var members []*wiretest.Conn
 	for _, n := range nodes {
-		p := dial(t, n, quiet+"SUB work crew 1\r\nSUB work 2\r\n")
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+"SUB work crew 1\r\nSUB work 2\r\n")
+		p.Sync()
 		members = append(members, p)
 	}
 	for _, n := range nodes {
 		waitForInterest(t, n, 4)
 	}
 	const count = 300
-	p := dial(t, nodes[0], quiet)
+	p := dial(t, nodes[0], wiretest.ConnectQuiet)
 	for i := range count {
-		p.send(fmt.Sprintf("PUB work back 3\r\n%03d\r\n", i))
+		p.Send(fmt.Sprintf("PUB work back 3\r\n%03d\r\n", i))
 	}
-	p.sync()
+	p.Sync()
 	total := 0
 	for i, m := range members {
 		plain, queued := 0, 0
-		m.nc.SetReadDeadline(time.Now().Add(patience))
+		m.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 		for plain < count {
-			line := m.line()
-			m.line()
+			line := m.Line()
+			m.Line()
 			switch line {
 			case "MSG work 1 back 3":
 				queued++
@@ -147,12 +148,12 @@ func TestQueueGroupAcrossMesh(t *testing.T) {
 				t.Fatalf("got %q", line)
 			}
 		}
-		m.send("PING\r\n")
-		for line := m.line(); line != "PONG"; line = m.line() {
+		m.Send("PING\r\n")
+		for line := m.Line(); line != "PONG"; line = m.Line() {
 			if line != "MSG work 1 back 3" {
 				t.Fatalf("got %q", line)
 			}
-			m.line()
+			m.Line()
 			queued++
 		}
 		if queued < count/10 {
@@ -169,14 +170,14 @@ func TestQueueGroupAcrossMesh(t *testing.T) {
 func TestNewsOfServers(t *testing.T) {
 	a := startPeer(t, "a", ClusterOptions{}, nil)
 	p := dial(t, a, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
-	p.want("PONG\r\n")
-	p.line()
+	p.Want("PONG\r\n")
+	p.Line()
 	b := startPeer(t, "b", ClusterOptions{}, []*Node{a})
-	p.wantInfo(func(urls []string, _ bool) bool { return len(urls) == 2 && urls[1] == b.Addr().String() })
+	p.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 2 && urls[1] == b.Addr().String() })
 	if err := b.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	p.wantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 && urls[0] == a.Addr().String() })
+	p.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 && urls[0] == a.Addr().String() })
 }
 
 // TestBothDial has two nodes dial each other at the same moment, again and again: they end with one
@@ -196,7 +197,7 @@ func TestBothDial(t *testing.T) {
 		nodes := []*Node{a, b}
 		waitForMesh(t, nodes)
 		for _, n := range nodes {
-			eventually(t, "one connection is left", func() bool { return len(n.routes.everyone()) == 1 })
+			wiretest.Eventually(t, "one connection is left", func() bool { return len(n.routes.everyone()) == 1 })
 		}
 		if ra, rb := a.Routes()[0], b.Routes()[0]; ra.Solicited == rb.Solicited {
 			t.Fatalf("both ends solicited: %v", ra.Solicited)
@@ -217,12 +218,12 @@ func TestLostRouteIsMadeAgain(t *testing.T) {
 		routes := n.routes.registered() // one may be lost already, by the node before
 		lost := routes[i%len(routes)]
 		lost.Cut(&transport.Ending{Reason: transport.ReasonRouteRemoved})
-		eventually(t, "the route is lost", func() bool { return n.routes.inSlot(lost.peer().ID, soleSlot) != lost })
+		wiretest.Eventually(t, "the route is lost", func() bool { return n.routes.inSlot(lost.peer().ID, soleSlot) != lost })
 	}
 	waitForMesh(t, nodes)
 	wantEverybodyReached(t, nodes, subs)
 	for _, s := range subs {
-		s.sync()
+		s.Sync()
 	}
 }
 
@@ -235,7 +236,7 @@ func TestLeavingNodeIsForgotten(t *testing.T) {
 	}
 	waitForMesh(t, nodes[:2])
 	for _, n := range nodes[:2] {
-		eventually(t, n.Name()+" has forgotten "+gone.Name(), func() bool {
+		wiretest.Eventually(t, n.Name()+" has forgotten "+gone.Name(), func() bool {
 			for _, p := range n.Peers() {
 				if p.ID == gone.ID() {
 					return false

@@ -3,13 +3,13 @@ package node
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
 
 	"shoal/node/auth"
-	"shoal/wire"
+	"shoal/node/pubsub"
+	"shoal/wire/wiretest"
 )
 
 // TestTraceAtPeers sends messages that are traced to servers of which some do not know how to.
@@ -38,15 +38,15 @@ func TestTraceAtPeers(t *testing.T) {
 			n := startLone(t, withParrot(e))
 			e.ready(t)
 			p := dialRoute(t, n, strings.ReplaceAll(aRoute("X"), tt.old, tt.new))
-			p.send("PONG\r\nRS+ $G x\r\n")
-			eventually(t, "the interest is known", func() bool { return n.accounts.global.index.Len() == 1 })
-			for p.line() != "PING" {
+			p.Send("PONG\r\nRS+ $G x\r\n")
+			wiretest.Eventually(t, "the interest is known", func() bool { return n.Index(GlobalAccount).Subscriptions == 1 })
+			for p.Line() != "PING" {
 			}
-			c := dial(t, n, quiet+"HPUB x "+with(tt.more))
-			c.sync()
-			p.send("PING\r\n")
+			c := dial(t, n, wiretest.ConnectQuiet+"HPUB x "+with(tt.more))
+			c.Sync()
+			p.Send("PING\r\n")
 			var got strings.Builder
-			for line := ""; line != "PONG"; line = p.line() {
+			for line := ""; line != "PONG"; line = p.Line() {
 				if line != "" && !strings.HasPrefix(line, "RS+ ") {
 					got.WriteString(line + "\r\n")
 				}
@@ -60,7 +60,7 @@ func TestTraceAtPeers(t *testing.T) {
 				text, err := json.Marshal(e.traced)
 				t.Fatalf("the trace is %s, %v", text, err)
 			}
-			if eg := e.traced[0].Events[1].(*traceEgress); eg.Error != tt.why || eg.Name != "X" || eg.Hop != "1" {
+			if eg := eventOf(t, e.traced[0].Events[1]); eg.Error != tt.why || eg.Name != "X" || eg.Hop != "1" {
 				t.Errorf("the trace tells %+v", eg)
 			}
 		})
@@ -73,21 +73,21 @@ func TestTraceDests(t *testing.T) {
 	n := startLone(t, withParrot(e))
 	e.ready(t)
 	p := dialRoute(t, n, aRoute("X"))
-	p.send("PONG\r\n")
-	for p.line() != "PING" {
+	p.Send("PONG\r\n")
+	for p.Line() != "PING" {
 	}
-	c := dial(t, n, quiet)
+	c := dial(t, n, wiretest.ConnectQuiet)
 	longest := n.options().MaxControlLine
 	for _, dest := range []string{strings.Repeat("a", longest+1), strings.Repeat("a", 1<<19), "a.*", "a b c", "a\tb", "a 0\n\nMSG",
 		strings.Repeat("a", longest)} {
 		headers := "NATS/1.0\r\nNats-Trace-Dest: " + dest + "\r\n\r\n"
 		size := fmt.Sprintf("x %[1]d %[1]d\r\n", len(headers))
-		c.send("HPUB " + size + headers + "\r\n")
-		p.send("HMSG $G " + size + headers + "\r\n")
+		c.Send("HPUB " + size + headers + "\r\n")
+		p.Send("HMSG $G " + size + headers + "\r\n")
 	}
-	c.sync()
-	p.send("PING\r\n")
-	for p.line() != "PONG" {
+	c.Sync()
+	p.Send("PING\r\n")
+	for p.Line() != "PONG" {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -117,13 +117,13 @@ func TestTraceGoesWhereItsSenderMayPublish(t *testing.T) {
 		{"ok.x", true}, {"orders.x", false}, {"in.x", false}, {"other.x", true}, {"ok.half", false}, {"rest", false},
 	} {
 		headers := "NATS/1.0\r\nNats-Trace-Dest: " + tt.dest + "\r\n\r\n"
-		c.send(fmt.Sprintf("HPUB x %[1]d %[1]d\r\n%[2]s\r\n", len(headers), headers))
+		c.Send(fmt.Sprintf("HPUB x %[1]d %[1]d\r\n%[2]s\r\n", len(headers), headers))
 		if !tt.allowed {
-			if got := c.line(); !strings.HasPrefix(got, "-ERR 'Permissions Violation for Publish to") {
+			if got := c.Line(); !strings.HasPrefix(got, "-ERR 'Permissions Violation for Publish to") {
 				t.Errorf("a trace to %s leads to %q", tt.dest, got)
 			}
 		}
-		c.sync()
+		c.Sync()
 		e.mu.Lock()
 		if got := len(e.traced) == 1; got != tt.allowed {
 			t.Errorf("a trace to %s is sent: %v", tt.dest, got)
@@ -140,13 +140,13 @@ func TestTraceBeforeInfo(t *testing.T) {
 	e.ready(t)
 	const message = "x 33 33\r\nNATS/1.0\r\nNats-Trace-Dest: to\r\n\r\n\r\n"
 	p := dialRoute(t, n, `CONNECT {"headers":true,"name":"X","cluster":"C"}`+"\r\nRS+ $G x\r\nHMSG $G "+message)
-	defer p.nc.Close()
-	eventually(t, "it is traced", func() bool {
+	defer p.Conn.Close()
+	wiretest.Eventually(t, "it is traced", func() bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		return len(e.traced) == 1
 	})
-	dial(t, n, quiet+"HPUB "+message).sync()
+	dial(t, n, wiretest.ConnectQuiet+"HPUB "+message).Sync()
 }
 
 // TestTraceLeavesNothing has requests to another account traced, and checks that no answers are awaited for
@@ -157,23 +157,23 @@ func TestTraceLeavesNothing(t *testing.T) {
 	accounts[0].Exports[3].AllowTrace = true // of list.*
 	n := startNode(t, Options{Authenticator: byName{}, Accounts: accounts}, withParrot(e))
 	service := dial(t, n, as("A")+"SUB help 1\r\nSUB list.* 2\r\n")
-	service.sync()
+	service.Sync()
 	c := dial(t, n, as("B"))
 	for _, request := range []string{"a.help", "list.1", "list.2"} {
-		c.send("HPUB " + request + " answer 56 56\r\nNATS/1.0\r\nNats-Trace-Dest: to\r\nNats-Trace-Only: true\r\n\r\n\r\n")
+		c.Send("HPUB " + request + " answer 56 56\r\nNATS/1.0\r\nNats-Trace-Dest: to\r\nNats-Trace-Only: true\r\n\r\n\r\n")
 	}
-	c.sync()
-	service.sync()
+	c.Sync()
+	service.Sync()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var got []string
 	for _, trace := range e.traced {
 		var types string
 		for _, event := range trace.Events {
-			switch event := event.(type) {
-			case *traceService:
+			switch event := eventOf(t, event); event.Type {
+			case "si":
 				types += " " + event.Account
-			case *traceEgress:
+			case "eg":
 				types += " " + event.Account + ":" + event.Subscription
 			}
 		}
@@ -182,12 +182,8 @@ func TestTraceLeavesNothing(t *testing.T) {
 	if want := []string{" A", " A A:list.*", " A A:list.*"}; !slices.Equal(got, want) {
 		t.Errorf("the traces tell %q, want %q", got, want)
 	}
-	for name, a := range n.accounts.all() {
-		a.replies.mu.Lock()
-		if n := len(a.replies.owed); n > 0 {
-			t.Errorf("%s awaits %d answers", name, n)
-		}
-		a.replies.mu.Unlock()
+	if left := pendingReplies(n); len(left) > 0 {
+		t.Errorf("responses are still awaited: %v", left)
 	}
 }
 
@@ -200,10 +196,10 @@ func TestTraceSampling(t *testing.T) {
 	}}, withParrot(e))
 	for account, most := range map[string]int{"A": messages / 5, "B": messages} {
 		c := dial(t, n, as(account)+"SUB x 1\r\n")
-		c.send(strings.Repeat("HPUB x 36 36\r\nNATS/1.0\r\nTraceparent: 00-a-b-01\r\n\r\n\r\n", messages) + "PING\r\n")
+		c.Send(strings.Repeat("HPUB x 36 36\r\nNATS/1.0\r\nTraceparent: 00-a-b-01\r\n\r\n\r\n", messages) + "PING\r\n")
 		disabled := 0
-		for line := ""; line != "PONG"; line = c.line() {
-			if line == traceDestHeader+": "+traceDisabled {
+		for line := ""; line != "PONG"; line = c.Line() {
+			if line == "Nats-Trace-Dest: trace disabled" {
 				disabled++
 			}
 		}
@@ -217,64 +213,39 @@ func TestTraceSampling(t *testing.T) {
 	}
 }
 
-func TestHasParent(t *testing.T) {
-	for block, want := range map[string]bool{
-		"NATS/1.0\r\ntraceparent: x\r\n\r\n":                 true,
-		"NATS/1.0\r\nA: b\r\nTRACEparent:x\r\n\r\n":          true,
-		"NATS/1.0\r\nA: traceparent:\r\ntraceparent\r\n\r\n": false,
-		"": false,
-	} {
-		if got := hasParent([]byte(block)); got != want {
-			t.Errorf("%q: %v", block, got)
-		}
-	}
-}
-
 // TestTraceWithoutService checks that a node which cannot tell anything treats all messages alike.
 func TestTraceWithoutService(t *testing.T) {
 	n := startLone(t)
-	if proto := n.routeInfo(nil).Proto; proto >= traceProto {
+	if proto := n.routeInfo(nil).Proto; proto >= pubsub.TraceProto {
 		t.Errorf("it tells peers that it speaks version %d", proto)
 	}
-	c := dial(t, n, quiet+"SUB x 1\r\n")
+	c := dial(t, n, wiretest.ConnectQuiet+"SUB x 1\r\n")
 	const message = "x %s56 58\r\nNATS/1.0\r\nNats-Trace-Dest: to\r\nNats-Trace-Only: true\r\n\r\nhi\r\n"
-	c.send("HPUB " + fmt.Sprintf(message, ""))
-	c.want("HMSG " + fmt.Sprintf(message, "1 "))
-	c.sync()
+	c.Send("HPUB " + fmt.Sprintf(message, ""))
+	c.Want("HMSG " + fmt.Sprintf(message, "1 "))
+	c.Sync()
 }
 
-func TestSetHeader(t *testing.T) {
-	for _, tt := range []struct{ block, want string }{
-		{"", "NATS/1.0\r\nA: b\r\n\r\n"},
-		{"NATS/1.0\r\n\r\n", "NATS/1.0\r\nA: b\r\n\r\n"},
-		{"NATS/1.0 503\r\nX: y\r\n\r\n", "NATS/1.0 503\r\nX: y\r\nA: b\r\n\r\n"},
-		{"NATS/1.0\r\nA: 1\r\nX: y\r\na: 2\r\n\r\n", "NATS/1.0\r\nX: y\r\nA: b\r\n\r\n"},
-	} {
-		op := wire.Op{Verb: wire.Pub, Payload: []byte(tt.block + "hi")}
-		if tt.block != "" {
-			op.Verb, op.HeaderLen = wire.RHMsg, len(tt.block)
-		}
-		setHeader(&op, "A", "b")
-		if string(op.Payload) != tt.want+"hi" || op.HeaderLen != len(tt.want) || string(op.HeaderText) != fmt.Sprint(len(tt.want)) ||
-			string(op.SizeText) != fmt.Sprint(len(tt.want)+2) || !op.HasHeaders() {
-			t.Errorf("%q becomes %+v, want %q", tt.block, op, tt.want)
-		}
-	}
+const (
+	traceOnlyUnknown = "Not delivered because remote does not support message tracing"
+	traceUnknown     = "Message delivered but remote does not support message tracing so no trace event generated from there"
+)
+
+// traceEvent is an event of a trace as tools read it.
+type traceEvent struct {
+	Type, Name, Hop, Error string
+	Account                string `json:"acc"`
+	Subscription           string `json:"sub"`
 }
 
-func TestHeadersOf(t *testing.T) {
-	for _, tt := range []struct {
-		block string
-		want  map[string][]string
-	}{
-		{"NATS/1.0\r\nA: 1\r\na:2 \r\nA:\t3:4\r\nEmpty: \r\n: x\r\nnothing\r\n\r\n", map[string][]string{"A": {"1", "3:4"}, "a": {"2"}}},
-		{"NATS/1.0 503\r\nA: 1\r\n\r\n", nil},
-		{"A: 1\r\n\r\n", nil},
-		{"", nil},
-	} {
-		got := headersOf([]byte(tt.block))
-		if !maps.EqualFunc(got, tt.want, func(a, b []string) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
-			t.Errorf("%q has %v, want %v", tt.block, got, tt.want)
-		}
+func eventOf(t *testing.T, event any) (e traceEvent) {
+	t.Helper()
+	text, err := json.Marshal(event)
+	if err == nil {
+		err = json.Unmarshal(text, &e)
 	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shoal/membership"
+	"shoal/wire/wiretest"
 )
 
 // TestDegradedPairs has a node gossip with two others, to which it gets no route since its password is another
@@ -19,7 +20,7 @@ func TestDegradedPairs(t *testing.T) {
 	cluster.User, cluster.Password = "u", "another"
 	other := startPeer(t, "x", cluster, nil)
 	for _, n := range append(nodes, other) {
-		eventually(t, "both pairs are degraded, from either end", func() bool {
+		wiretest.Eventually(t, "both pairs are degraded, from either end", func() bool {
 			ends := make(map[string]bool)
 			for _, p := range n.Degraded() {
 				ends[p.From+p.To] = true
@@ -33,12 +34,12 @@ func TestDegradedPairs(t *testing.T) {
 	if err := other.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "no pair is degraded", func() bool { return len(nodes[0].Degraded())+len(nodes[1].Degraded()) == 0 })
+	wiretest.Eventually(t, "no pair is degraded", func() bool { return len(nodes[0].Degraded())+len(nodes[1].Degraded()) == 0 })
 }
 
 // TestTheDeadAreNoWitnesses has a node lose its routes to all others, which gossip goes on to take for alive for a while.
 func TestTheDeadAreNoWitnesses(t *testing.T) {
-	var log logBuffer
+	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	id := func(name string) string { return strings.Repeat(name, missingPrefix) }
 	all := []membership.Member{
@@ -64,13 +65,13 @@ func TestSignsOfLife(t *testing.T) {
 	nodes := startMembers(t, 3)
 	waitForMembers(t, nodes)
 	n, other := nodes[0], nodes[1]
-	eventually(t, "somebody has a route to it", func() bool { return n.isReached(t.Context(), other.ID()) })
+	wiretest.Eventually(t, "somebody has a route to it", func() bool { return n.isReached(t.Context(), other.ID()) })
 	if n.isReached(t.Context(), "nobody") {
 		t.Error("somebody has a route to nobody")
 	}
 	began := time.Now()
-	eventually(t, "it is heard", func() bool { return n.members.heardSince(other.ID(), began) })
-	eventually(t, "it answers gossip", func() bool {
+	wiretest.Eventually(t, "it is heard", func() bool { return n.members.heardSince(other.ID(), began) })
+	wiretest.Eventually(t, "it answers gossip", func() bool {
 		n.members.lost(other.ID())
 		return !n.members.cluster.Load().Heard(other.ID()).IsZero()
 	})
@@ -79,7 +80,7 @@ func TestSignsOfLife(t *testing.T) {
 // TestBrokenPathInTheLog has two members without a route to each other, which a third one has. That is one line, and
 // another one when they have a route again, but not when one of them dies.
 func TestBrokenPathInTheLog(t *testing.T) {
-	var log logBuffer
+	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	member := func(name string, liveness membership.Liveness, misses string) membership.Member {
 		return membership.Member{ID: strings.Repeat(name, missingPrefix), Name: name, Liveness: liveness,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/wire/wiretest"
 )
 
 // guestsOf has who presents nothing be a user of another account, which imports from the global one what is said there.
@@ -29,10 +30,10 @@ func noLogin(o *Options) { o.Authenticator, o.Accounts = nil, nil }
 // arrives, once.
 func TestReloadMovesClients(t *testing.T) {
 	n := startNode(t, Options{})
-	clients := make([]*peer, 100)
+	clients := make([]*wiretest.Conn, 100)
 	for i := range clients {
-		clients[i] = dial(t, n, fmt.Sprintf("%sSUB to.%d 1\r\nSUB to.all 2\r\nSUB group g%d 3\r\n", quiet, i, i))
-		clients[i].sync()
+		clients[i] = dial(t, n, fmt.Sprintf("%sSUB to.%d 1\r\nSUB to.all 2\r\nSUB group g%d 3\r\n", wiretest.ConnectQuiet, i, i))
+		clients[i].Sync()
 	}
 	reloads := []func(*Options){guestsOf(t, "A"), guestsOf(t, "B"), noLogin, guestsOf(t, "A")}
 	opts := *n.options()
@@ -61,23 +62,24 @@ func TestReloadMovesClients(t *testing.T) {
 		size := len(text)
 		for i, c := range clients {
 			line := fmt.Sprintf("PUB to.%d %d\r\n%s\r\n", (i+1)%len(clients), size, text)
-			c.send(strings.Repeat(line, burst))
+			c.Send(strings.Repeat(line, burst))
 		}
 		for i, c := range clients {
-			c.want(strings.Repeat(message(fmt.Sprintf("to.%d", i), "1", text), burst))
+			c.Want(strings.Repeat(wiretest.Msg(fmt.Sprintf("to.%d", i), "1", text), burst))
 		}
 		from := clients[round%len(clients)]
-		from.send(fmt.Sprintf("PUB to.all %d\r\n%s\r\nPUB group %d\r\n%s\r\n", size, text, size, text))
+		from.Send(fmt.Sprintf("PUB to.all %d\r\n%s\r\nPUB group %d\r\n%s\r\n", size, text, size, text))
 		for _, c := range clients {
-			c.want(message("to.all", "2", text) + message("group", "3", text))
+			c.Want(wiretest.Msg("to.all", "2", text) + wiretest.Msg("group", "3", text))
 		}
 	}
 	for _, c := range n.clients.all() {
-		if got := c.user() + " of " + c.home.Load().name; got != "guest of A" {
+		if got := c.user() + " of " + c.Account(); got != "guest of A" {
 			t.Errorf("client %d is %s", c.ID, got)
 		}
 	}
-	for name, a := range n.accounts.all() {
+	for _, a := range n.broker.AccountStates() {
+		name := a.Name
 		wantClients, want := 0, 0
 		switch name {
 		case "A":
@@ -85,15 +87,15 @@ func TestReloadMovesClients(t *testing.T) {
 		case GlobalAccount:
 			want = 2 * len(clients) // what A imports
 		}
-		if got := a.clients.Load(); got != int64(wantClients) {
+		if got := a.Connections; got != wantClients {
 			t.Errorf("account %s counts %d clients, want %d", name, got, wantClients)
 		}
 		if got := n.Index(name).Subscriptions; got != want && name != SystemAccount {
 			t.Errorf("account %s has %d subscriptions, want %d", name, got, want)
 		}
 	}
-	clients[0].send("UNSUB 1\r\nUNSUB 2\r\nUNSUB 3\r\n")
-	clients[0].sync()
+	clients[0].Send("UNSUB 1\r\nUNSUB 2\r\nUNSUB 3\r\n")
+	clients[0].Sync()
 	if got, want := n.Index(GlobalAccount).Subscriptions, 2*(len(clients)-1); got != want {
 		t.Errorf("%d subscriptions are left in the global account, want %d", got, want)
 	}
@@ -123,23 +125,21 @@ func TestReloadMovesWhoComesAndGoes(t *testing.T) {
 			more--
 		default:
 		}
-		c := dial(t, n, quiet)
+		c := dial(t, n, wiretest.ConnectQuiet)
 		for i := range 20 {
 			// A request and its reply, with an inbox that ends by itself, on one connection.
 			inbox := fmt.Sprintf("to.inbox%d", i)
-			c.send(fmt.Sprintf("SUB to.service 1\r\nSUB %s 2\r\nUNSUB 2 2\r\nPUB to.service %s 0\r\n\r\n", inbox, inbox))
-			c.want("MSG to.service 1 " + inbox + " 0\r\n\r\n")
-			c.send(fmt.Sprintf("PUB %s 1\r\nx\r\nPUB %s 1\r\ny\r\nUNSUB 1\r\n", inbox, inbox))
-			c.want(message(inbox, "2", "x") + message(inbox, "2", "y"))
-			c.sync()
+			c.Send(fmt.Sprintf("SUB to.service 1\r\nSUB %s 2\r\nUNSUB 2 2\r\nPUB to.service %s 0\r\n\r\n", inbox, inbox))
+			c.Want("MSG to.service 1 " + inbox + " 0\r\n\r\n")
+			c.Send(fmt.Sprintf("PUB %s 1\r\nx\r\nPUB %s 1\r\ny\r\nUNSUB 1\r\n", inbox, inbox))
+			c.Want(wiretest.Msg(inbox, "2", "x") + wiretest.Msg(inbox, "2", "y"))
+			c.Sync()
 		}
-		c.nc.Close()
+		c.Conn.Close()
 	}
-	eventually(t, "no client is left", func() bool { return len(n.clients.all()) == 0 })
-	eventually(t, "no subscription is left", func() bool { return n.accounts.len() == 0 })
-	for name, a := range n.accounts.all() {
-		eventually(t, "account "+name+" counts no clients", func() bool { return a.clients.Load() == 0 })
-	}
+	wiretest.Eventually(t, "no client is left", func() bool { return len(n.clients.all()) == 0 })
+	wiretest.Eventually(t, "no subscription is left", func() bool { return n.Index("").Subscriptions == 0 })
+	waitForEmptyAccounts(t, n)
 }
 
 // Peers know where a client is before it publishes there, so that it gets responses.
@@ -148,19 +148,19 @@ func TestReloadMovesInCluster(t *testing.T) {
 	b := startPeer(t, "b", ClusterOptions{Name: "C"}, []*Node{a})
 	waitForMesh(t, []*Node{a, b})
 	reload(t, b, guestsOf(t, "A"))
-	service := dial(t, b, quiet+"SUB service 1\r\n")
-	service.sync()
-	client := dial(t, a, quiet+"SUB inbox 1\r\n")
-	client.sync()
-	eventually(t, "the service is known", func() bool { return a.accounts.get("A") != nil && a.Index("A").Subscriptions == 1 })
+	service := dial(t, b, wiretest.ConnectQuiet+"SUB service 1\r\n")
+	service.Sync()
+	client := dial(t, a, wiretest.ConnectQuiet+"SUB inbox 1\r\n")
+	client.Sync()
+	wiretest.Eventually(t, "the service is known", func() bool { return a.Index("A").Subscriptions == 1 })
 	for range 10 {
 		reload(t, a, guestsOf(t, "A"))
-		client.send("PUB service inbox 0\r\n\r\n")
-		service.want("MSG service 1 inbox 0\r\n\r\n")
-		service.send("PUB inbox 2\r\nhi\r\n")
-		client.want(message("inbox", "1", "hi"))
+		client.Send("PUB service inbox 0\r\n\r\n")
+		service.Want("MSG service 1 inbox 0\r\n\r\n")
+		service.Send("PUB inbox 2\r\nhi\r\n")
+		client.Want(wiretest.Msg("inbox", "1", "hi"))
 		reload(t, a, noLogin)
-		eventually(t, "only the service is left in the account", func() bool { return b.Index("A").Subscriptions == 1 })
+		wiretest.Eventually(t, "only the service is left in the account", func() bool { return b.Index("A").Subscriptions == 1 })
 	}
 }
 
@@ -169,7 +169,7 @@ func TestReloadMovesWhileNodeStops(t *testing.T) {
 	n := startNode(t, Options{})
 	setLameDuck(n, 200*time.Millisecond, 10*time.Millisecond)
 	for i := range 20 {
-		dial(t, n, fmt.Sprintf("%sSUB to.%d 1\r\n", quiet, i)).sync()
+		dial(t, n, fmt.Sprintf("%sSUB to.%d 1\r\n", wiretest.ConnectQuiet, i)).Sync()
 	}
 	stopped := make(chan struct{})
 	go func() {
@@ -187,7 +187,7 @@ func TestReloadMovesWhileNodeStops(t *testing.T) {
 		reload(t, n, guestsOf(t, "A"))
 		reload(t, n, noLogin)
 	}
-	if got := n.accounts.len(); got != 0 {
+	if got := n.Index("").Subscriptions; got != 0 {
 		t.Errorf("%d subscriptions are left", got)
 	}
 }

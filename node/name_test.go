@@ -11,10 +11,11 @@ import (
 	"testing"
 
 	"shoal/membership"
+	"shoal/wire/wiretest"
 )
 
 func TestNodeWithoutNameIsCalledByHostAndPort(t *testing.T) {
-	log := new(logBuffer)
+	log := new(wiretest.Log)
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	host, err := os.Hostname()
 	if err != nil {
@@ -54,9 +55,9 @@ func TestTwoHostsMayBeCalledTheSame(t *testing.T) {
 	p := dialRoute(t, n, fmt.Sprintf(`CONNECT {"name":"%[1]s","cluster":"C"}`+"\r\n"+
 		`INFO {"server_id":"%[1]s","server_name":"%[1]s","host":"127.0.0.1","port":1,"cluster":"C",`+
 		`"shoal":{"proto":4,"started":1,"name":%[2]q}}`+"\r\n", id, n.Name()))
-	p.want("PING\r\n")
-	p.send("PONG\r\n")
-	eventually(t, "there is a route", func() bool { return len(n.Routes()) == 1 })
+	p.Want("PING\r\n")
+	p.Send("PONG\r\n")
+	wiretest.Eventually(t, "there is a route", func() bool { return len(n.Routes()) == 1 })
 	if got := n.Routes()[0].RemoteName; got != n.Name() || n.Err() != nil {
 		t.Errorf("the other one is called %q, want %q; %v", got, n.Name(), n.Err())
 	}
@@ -88,7 +89,7 @@ func TestMembersWithoutNames(t *testing.T) {
 // TestNamelessClusterInTheLog starts a server without a name for its cluster. The one that it invents is of no use to
 // anybody, as that of another server may replace it.
 func TestNamelessClusterInTheLog(t *testing.T) {
-	var log logBuffer
+	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	if got := log.String(); strings.Contains(got, n.ClusterName()) || !strings.Contains(got, "Cluster name was not configured") {
 		t.Errorf("its cluster is called %q:\n%s", n.ClusterName(), got)

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"shoal/node/auth"
+	"shoal/wire/wiretest"
 )
 
 // withNoAuthUser returns who may connect if those who present nothing are a user of the list.
@@ -19,13 +20,13 @@ func withNoAuthUser(t testing.TB, name string, list ...auth.User) *auth.Users {
 // disconnected for that.
 func TestReloadAddsNoAuthUser(t *testing.T) {
 	n := startNode(t, Options{})
-	clients := make([]*peer, 100)
+	clients := make([]*wiretest.Conn, 100)
 	for i := range clients {
-		clients[i] = dial(t, n, quiet+"SUB end 1\r\nSUB secret 2\r\n")
-		clients[i].sync()
+		clients[i] = dial(t, n, wiretest.ConnectQuiet+"SUB end 1\r\nSUB secret 2\r\n")
+		clients[i].Sync()
 	}
 	busy := clients[0]
-	busy.send("SUB tick 3\r\n")
+	busy.Send("SUB tick 3\r\n")
 	guest := auth.User{Name: "guest", Password: "p", Permissions: &auth.Permissions{Subscribe: auth.SubjectRules{Deny: []string{"secret"}}}}
 	opts := *n.options()
 	opts.Authenticator = withNoAuthUser(t, "guest", guest)
@@ -46,26 +47,26 @@ func TestReloadAddsNoAuthUser(t *testing.T) {
 		default:
 		}
 		text := fmt.Sprint(i)
-		busy.send(fmt.Sprintf("PUB tick %d\r\n%s\r\n", len(text), text))
-		line := busy.line()
+		busy.Send(fmt.Sprintf("PUB tick %d\r\n%s\r\n", len(text), text))
+		line := busy.Line()
 		if line == refused {
 			told++
-			line = busy.line()
+			line = busy.Line()
 		}
-		if got := line + "\r\n" + busy.line() + "\r\n"; got != message("tick", "3", text) {
+		if got := line + "\r\n" + busy.Line() + "\r\n"; got != wiretest.Msg("tick", "3", text) {
 			t.Fatalf("got %q, want message %d", got, i)
 		}
 	}
 	if told != 1 {
 		t.Errorf("the client was told %d times that it has lost a subscription", told)
 	}
-	busy.send("PUB secret 0\r\n\r\nPUB end 0\r\n\r\n")
+	busy.Send("PUB secret 0\r\n\r\nPUB end 0\r\n\r\n")
 	for i, c := range clients {
 		if i > 0 {
-			c.want(refused + "\r\n")
+			c.Want(refused + "\r\n")
 		}
-		c.want(message("end", "1", ""))
-		c.sync()
+		c.Want(wiretest.Msg("end", "1", ""))
+		c.Sync()
 	}
 	for _, c := range n.clients.all() {
 		if got := c.user(); got != "guest" {
@@ -103,12 +104,12 @@ func TestReloadEqualsLogin(t *testing.T) {
 	// who returns who a new client is, and in which account, or false if it is refused.
 	who := func(n *Node, login string) (c *client, is [2]string, ok bool) {
 		p := dial(t, n, login+"PING\r\n")
-		if p.line() != "PONG" {
+		if p.Line() != "PONG" {
 			return nil, is, false
 		}
 		all := n.clients.all()
 		c = all[len(all)-1]
-		return c, [2]string{c.user(), c.home.Load().name}, true
+		return c, [2]string{c.user(), c.Account()}, true
 	}
 	for _, before := range settings {
 		for _, after := range settings {
@@ -116,7 +117,7 @@ func TestReloadEqualsLogin(t *testing.T) {
 			clients, proven := make([]*client, len(logins)), make([]bool, len(logins))
 			for i, login := range logins {
 				if clients[i], _, _ = who(n, login); clients[i] != nil {
-					proven[i] = clients[i].identity.Load().Proven()
+					proven[i] = clients[i].Identity().Proven()
 				}
 			}
 			reload(t, n, func(o *Options) { o.Authenticator = after.Authenticator })
@@ -125,10 +126,10 @@ func TestReloadEqualsLogin(t *testing.T) {
 					continue
 				}
 				_, want, stays := who(n, logins[i])
-				stays = stays && (!proven[i] || want[1] == c.home.Load().name)
+				stays = stays && (!proven[i] || want[1] == c.Account())
 				if gone := c.Ending() != nil; gone == stays {
 					t.Errorf("from %q to %q: %q has gone: %v", before.name, after.name, logins[i], gone)
-				} else if got := [2]string{c.user(), c.home.Load().name}; stays && got != want {
+				} else if got := [2]string{c.user(), c.Account()}; stays && got != want {
 					t.Errorf("from %q to %q: %q is %q, want %q", before.name, after.name, logins[i], got, want)
 				}
 			}
@@ -144,10 +145,10 @@ func TestReloadComputesNoHash(t *testing.T) {
 	}
 	n := startNode(t, Options{})
 	c := dial(t, n, as("a"))
-	c.sync()
+	c.Sync()
 	reload(t, n, func(o *Options) {
 		o.Authenticator = mustUsers(t, auth.Config{Users: []auth.User{{Name: "a", Password: string(hash)}}})
 	})
-	c.wantEnd("")
-	dial(t, n, as("a")).sync()
+	c.WantEnd("")
+	dial(t, n, as("a")).Sync()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"log/slog"
 	"net"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/auth"
+	"shoal/node/pubsub"
 	"shoal/node/transport"
 	"shoal/throttle"
 )
@@ -56,9 +56,8 @@ type Node struct {
 	webPort    *webPort                // nil if there are no WebSocket clients
 	advertised atomic.Pointer[address] // what INFO tells
 
-	accounts accounts
-	system   *SystemClient // nil if nothing is attached
-	clients  clients
+	system  *SystemClient // nil if nothing is attached
+	clients clients
 
 	strangers     throttle.Lobby  // connections to the cluster port that have proved nothing yet
 	webRequests   throttle.Lobby  // connections to the WebSocket port that are not those of clients yet
@@ -72,11 +71,9 @@ type Node struct {
 	routeHost     string       // what peers are told
 	routePort     int
 	routes        routes
-	routeRules    atomic.Pointer[auth.Rules] // of what peers tell each other, nil if that is everything
 	targets       targets
 	dialWake      chan struct{}
 	dialErrors    throttle.Rate // of what the log has of attempts to get a route
-	interest      interest
 	urls          urls
 	readiness     readiness
 	history       history
@@ -90,31 +87,20 @@ type Node struct {
 	failure       atomic.Pointer[error] // why the node has stopped by itself
 	lasting       warnings              // about the server and its machine
 
-	works      sync.Pool // of *work
-	cacheBytes atomic.Int64
-	cached     atomic.Int64 // subjects in all caches
-	seed       maphash.Seed
-	lastID     atomic.Uint64
-
 	firstPing, firstRoutePing time.Duration
 	quietRoute                time.Duration // how long nothing may come over a route to a server that does not gossip before it is pinged
 
-	warnings         throttle.Rate
-	handshakes       throttle.FairRate
-	slowConsumers    mishaps
-	staleConnections mishaps
-	panics           mishaps
-	panicLogs        throttle.Rate
+	warnings   throttle.Rate
+	handshakes throttle.FairRate
 
 	closed           closedClients
 	totalConnections atomic.Uint64
 
+	broker *pubsub.Broker
 	engine *transport.Engine
-	limits struct {
-		client, route, local atomic.Pointer[transport.Limits]
-	}
-	state state
-	done  chan struct{}
+	tuning tuning
+	state  state
+	done   chan struct{}
 }
 
 // New makes a node. It does nothing until it is started.
@@ -122,8 +108,9 @@ func New(opts Options) (*Node, error) { return newNode(opts, tuning{}) }
 
 // tuning holds settings that only tests change. Zero values mean the defaults.
 type tuning struct {
-	wideFanOut int
-	maxPause   time.Duration
+	wideFanOut   int
+	maxPause     time.Duration
+	noQueueWatch bool
 }
 
 func newNode(opts Options, tune tuning) (*Node, error) {
@@ -144,7 +131,6 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 		log:      opts.Logger,
 		id:       id,
 		name:     opts.ServerName,
-		seed:     maphash.MakeSeed(),
 		failures: auth.NewFailures(),
 
 		firstPing:      firstPing,
@@ -156,25 +142,20 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 		done:         make(chan struct{}),
 	}
 	n.opts.Store(&opts)
-	n.engine, err = transport.NewEngine(transport.Options{PendingBudget: opts.PendingBudget, WideFanOut: tune.wideFanOut, MaxPause: tune.maxPause}, n.clientConns)
-	if err != nil {
+	n.tuning = tune
+	if n.broker, err = pubsub.New(n.brokerOptions(&opts)); err != nil {
 		return nil, err
 	}
-	n.setLimits(&opts)
+	n.engine = n.broker.Engine
 	if n.name == "" {
 		n.name = id
 	}
 	n.called.Store(&n.name)
-	if err := n.accounts.init(n, &opts); err != nil {
-		return nil, err
-	}
 	n.clients.init(opts.maxClients())
 	n.routes.init()
 	n.cluster.init(opts.Cluster.Name)
 	n.targets.init(opts.Cluster.ConnectRetries, n.wakeDialer)
-	n.interest.enabled = opts.Cluster.Port != 0
-	n.interest.rules = opts.Cluster.Permissions.rules()
-	n.routeRules.Store(n.interest.rules)
+	n.broker.RestrictRoutes(opts.Cluster.Permissions.rules())
 	n.urls.init(n)
 	n.readiness.init(n)
 	n.members.node = n
@@ -396,7 +377,7 @@ func (n *Node) Err() error {
 // withdraw tells the peers that no client should come here any more, nor any request for a queue
 // group; and if leaving, not to look for this node again.
 func (n *Node) withdraw(leaving bool) {
-	n.interest.withdrawQueues(n.engine, n.hasMembersElsewhere)
+	n.broker.WithdrawQueues()
 	info := n.routeInfo(nil)
 	info.LameDuck = true
 	info.Shoal.Leaving = leaving

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"time"
 
 	"shoal/node/certs"
+	"shoal/node/pubsub"
 	"shoal/node/transport"
 )
 
@@ -18,7 +20,7 @@ const Version = "0.1.0"
 const ProtocolVersion = "2.15.2"
 
 // LevelTrace is the log level of protocol lines, below [slog.LevelDebug].
-const LevelTrace = slog.LevelDebug - 4
+const LevelTrace = pubsub.LevelTrace
 
 // LevelFatal is the log level of the one line that precedes an exit with an error.
 const LevelFatal = slog.LevelError + 4
@@ -250,5 +252,34 @@ func NewTLSOptions(s *certs.Source) *TLSOptions {
 		CheckKnownURLs: f.CheckKnownURLs,
 		PinnedCerts:    s.Pins(),
 		RateLimit:      f.RateLimit,
+	}
+}
+
+// brokerOptions returns the part of o that the broker needs.
+func (n *Node) brokerOptions(o *Options) pubsub.Options {
+	return pubsub.Options{
+		Accounts:              o.Accounts,
+		SystemAccount:         o.SystemAccount,
+		MaxControlLine:        o.MaxControlLine,
+		MaxPayload:            o.MaxPayload,
+		MaxPending:            o.MaxPending,
+		MaxSubscriptions:      o.MaxSubscriptions,
+		MaxSubscriptionTokens: o.MaxSubscriptionTokens,
+		MaxTracedPayload:      o.MaxTracedPayload,
+		WriteDeadline:         o.WriteDeadline,
+		NoHeaders:             o.NoHeaders,
+		NoFastProducerStall:   o.NoFastProducerStall,
+		Logger:                o.Logger,
+		Clustered:             o.Cluster.Port != 0,
+		ClusterName:           o.Cluster.Name,
+		RouteWriteDeadline:    o.Cluster.WriteDeadline,
+		NoQueueWatch:          n.tuning.noQueueWatch,
+		Transport: transport.Options{
+			PendingBudget: o.PendingBudget,
+			OpenFiles:     o.OpenFiles,
+			Trace:         o.Logger.Enabled(context.Background(), LevelTrace),
+			WideFanOut:    n.tuning.wideFanOut,
+			MaxPause:      n.tuning.maxPause,
+		},
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 // TestUnreachable has nodes that listen on this machine alone join others, here and elsewhere.
@@ -20,7 +21,7 @@ func TestUnreachable(t *testing.T) {
 		t.Skip("this machine has only loopback addresses")
 	}
 	for _, host := range []string{"127.0.0.1", reachable} {
-		var log logBuffer
+		var log wiretest.Log
 		startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Cluster: ClusterOptions{
 			Host: "127.0.0.1", Port: RandomPort, GossipProfile: membership.Local, Join: []string{net.JoinHostPort(host, "1")}}})
 		if warned := strings.Contains(log.String(), "add --cluster nats://0.0.0.0:"); warned != (host == reachable) {

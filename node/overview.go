@@ -113,7 +113,7 @@ func (n *Node) figures(q figuresQuery) *Figures {
 		if !ok {
 			i = len(f.Routes)
 			at[id] = i
-			f.Routes = append(f.Routes, RouteFigure{To: id, RTT: milliseconds(r.liveness.roundTrip())})
+			f.Routes = append(f.Routes, RouteFigure{To: id, RTT: milliseconds(r.State().RTT)})
 		}
 		rate := n.history.ofRoute(r.ID)
 		f.Routes[i].Msgs += rate.msgs
@@ -186,7 +186,7 @@ func (n *Node) servers() []ClusterServer {
 		known[peer.ID] = true
 		s := ClusterServer{
 			ID: peer.ID, Name: nameIn(peer), Foreign: !isShoal(peer), Liveness: membership.Alive.String(),
-			Version: peer.Version, Route: r.hostport(), RTT: milliseconds(r.liveness.roundTrip()),
+			Version: peer.Version, Route: r.hostport(), RTT: milliseconds(r.State().RTT),
 		}
 		if since := n.peerLog.silentSince(peer.ID); !since.IsZero() {
 			s.Liveness, s.Since = membership.Suspect.String(), since.UnixMilli()

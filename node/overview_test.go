@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 // sample has nodes take a sample as if it were later.
@@ -17,21 +18,21 @@ func sample(nodes []*Node, at time.Time) {
 
 func TestOverview(t *testing.T) {
 	nodes := startMembers(t, 3)
-	s := dial(t, nodes[1], quiet+"SUB orders.> 1\r\nSUB other 2\r\n")
-	s.sync()
+	s := dial(t, nodes[1], wiretest.ConnectQuiet+"SUB orders.> 1\r\nSUB other 2\r\n")
+	s.Sync()
 	waitForInterest(t, nodes[0], 2)
 	nodes[0].Overview(t.Context(), false) // from now on subjects are of interest
 	later := time.Now().Add(watchedFor / 2)
 	sample(nodes, later)
-	p := dial(t, nodes[0], quiet)
+	p := dial(t, nodes[0], wiretest.ConnectQuiet)
 	for range 50 {
-		p.send("PUB orders.new 4\r\n1234\r\n")
+		p.Send("PUB orders.new 4\r\n1234\r\n")
 	}
-	p.sync()
+	p.Sync()
 	for range 50 {
-		s.want(message("orders.new", "1", "1234"))
+		s.Want(wiretest.Msg("orders.new", "1", "1234"))
 	}
-	s.sync()
+	s.Sync()
 	sample(nodes, later.Add(10*time.Second))
 
 	list := nodes[0].Overview(t.Context(), true)
@@ -105,9 +106,9 @@ func TestOverviewTellsWhoIsAlone(t *testing.T) {
 func TestOverviewHasWhoIsMissing(t *testing.T) {
 	nodes := startMesh(t, 2)
 	nodes[1].peerLog.wake()
-	eventually(t, "n1 has met n0", func() bool { return nodes[1].peerLog.nameOf(nodes[0].ID()) != "" })
+	wiretest.Eventually(t, "n1 has met n0", func() bool { return nodes[1].peerLog.nameOf(nodes[0].ID()) != "" })
 	nodes[0].routes.cut(&transport.Ending{Reason: transport.ReasonClientClosed})
-	eventually(t, "n0 is missing", func() bool {
+	wiretest.Eventually(t, "n0 is missing", func() bool {
 		list := nodes[1].Overview(t.Context(), false)
 		return len(list) == 2 && list[0].Name == "n0" && list[0].Liveness == noRoute && list[0].Since != 0 && list[0].Figures == nil
 	})

@@ -180,7 +180,7 @@ func (l *peerLog) compare(routes map[string]*route, members map[string]*membersh
 	news := new(peerNews)
 	for id, r := range routes {
 		if l.known[id] == nil {
-			p := &knownPeer{name: *r.label.Load(), addr: r.hostport(), foreign: !isShoal(r.peer())}
+			p := &knownPeer{name: r.State().Peer.Label, addr: r.hostport(), foreign: !isShoal(r.peer())}
 			if old := l.replace(p, tellsName(r.peer())); old == nil {
 				news.connected(p)
 			} else {
@@ -253,7 +253,10 @@ func (p *knownPeer) judge(r *route, m *membership.Member, now time.Time) (state 
 // silentSince returns since when nothing has come over a route although something should have: a PING was not answered,
 // or gossip suspects the peer. It is zero if all is well; before is what it was at the last look.
 func (r *route) silentSince(before time.Time, m *membership.Member) time.Time {
-	doubted := r.liveness.asked()
+	var doubted time.Time
+	if s := r.State(); s.AwaitsPong {
+		doubted = s.LastPing
+	}
 	if m != nil && m.Liveness != membership.Alive {
 		doubted = earlier(doubted, m.Since)
 	}

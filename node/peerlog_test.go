@@ -9,6 +9,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 // TestPeerLog follows one server through an incident, as gossip and its route tell of it.
@@ -21,7 +22,7 @@ func TestPeerLog(t *testing.T) {
 	member := func(l membership.Liveness, since time.Duration) map[string]*membership.Member {
 		return map[string]*membership.Member{r.peer().ID: {ID: r.peer().ID, Liveness: l, Since: began.Add(since)}}
 	}
-	name, at := *r.label.Load(), r.hostport()
+	name, at := r.State().Peer.Label, r.hostport()
 	input := transport.Sender{From: &r.Conn}
 	var l peerLog
 	l.init(n)
@@ -59,12 +60,13 @@ func TestPeerLog(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
 		}
 	}
-	r.liveness.tick(time.Now(), false, 2)
+	r.Ping(time.Now())
+	p.Want("PING\r\n")
 	if r.silentSince(time.Time{}, nil).IsZero() {
 		t.Error("a PING is open, and nobody doubts the route")
 	}
-	p.send("PONG\r\n")
-	p.sync()
+	p.Send("PONG\r\n")
+	p.Sync()
 	if since := r.silentSince(time.Time{}, nil); !since.IsZero() {
 		t.Errorf("the peer has answered, and is silent since %v", since)
 	}
@@ -75,7 +77,7 @@ func TestStartedAgain(t *testing.T) {
 	n := startLone(t)
 	joinRoute(t, n, "X")
 	r := n.routes.registered()[0]
-	name := *r.label.Load()
+	name := r.State().Peer.Label
 	began := time.Now()
 	for _, tt := range []struct {
 		old  knownPeer
@@ -107,7 +109,7 @@ func TestManyPeersShareALine(t *testing.T) {
 			news.changed(&knownPeer{name: fmt.Sprintf("n%02d", i)}, peerLeft, time.Second)
 		}
 		news.changed(&knownPeer{name: "x"}, peerFailed, time.Second)
-		var log logBuffer
+		var log wiretest.Log
 		news.log(slog.New(slog.NewTextHandler(&log, nil)))
 		if got := log.String(); strings.Count(got, "\n") != tt.lines+1 || !strings.Contains(got, "n01") || !strings.Contains(got, "Server x has failed") {
 			t.Errorf("%d servers: got\n%s", tt.servers, got)
@@ -138,11 +140,11 @@ func TestPeersThatFailTogether(t *testing.T) {
 
 // TestTakenForGone has a peer close a route because this server has not answered.
 func TestTakenForGone(t *testing.T) {
-	var log logBuffer
+	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true, Name: "C"}})
-	joinRoute(t, n, "X").send("-ERR 'Stale Connection'\r\n")
-	eventually(t, "the log says whose fault it is", func() bool {
+	joinRoute(t, n, "X").Send("-ERR 'Stale Connection'\r\n")
+	wiretest.Eventually(t, "the log says whose fault it is", func() bool {
 		return strings.Contains(log.String(), `Stale Connection" error="this server has not answered the peer in time"`)
 	})
 }

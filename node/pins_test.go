@@ -11,6 +11,7 @@ import (
 	"shoal/node/certs"
 	"shoal/node/certs/certtest"
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
 
 // pinning has clients present one of those certificates.
@@ -41,15 +42,15 @@ func TestReloadEndsClientsWithoutPin(t *testing.T) {
 	pinned := p.options(pinning(stays, goes))
 	pinned.AllowPlain = true
 	n := startWeb(t, Options{TLS: pinned}, func(o *WebSocketOptions) { o.TLS, o.NoTLS = pinned, false })
-	overWeb := func(c certtest.Certificate) *peer {
+	overWeb := func(c certtest.Certificate) *wiretest.Conn {
 		client := &http.Client{Transport: &http.Transport{TLSClientConfig: p.with(c)}}
 		t.Cleanup(client.CloseIdleConnections)
-		return webPeer(t, n, &websocket.DialOptions{HTTPClient: client}, quiet)
+		return webPeer(t, n, &websocket.DialOptions{HTTPClient: client}, wiretest.ConnectQuiet)
 	}
-	remaining := []*peer{secureDial(t, n, p.with(stays), quiet), overWeb(stays), dial(t, n, quiet)}
-	leaving := []*peer{secureDial(t, n, p.with(goes), quiet), overWeb(goes)}
+	remaining := []*wiretest.Conn{secureDial(t, n, p.with(stays), wiretest.ConnectQuiet), overWeb(stays), dial(t, n, wiretest.ConnectQuiet)}
+	leaving := []*wiretest.Conn{secureDial(t, n, p.with(goes), wiretest.ConnectQuiet), overWeb(goes)}
 	for _, c := range append(remaining, leaving...) {
-		c.sync()
+		c.Sync()
 	}
 	now := p.options(pinning(stays))
 	now.AllowPlain = true
@@ -57,9 +58,9 @@ func TestReloadEndsClientsWithoutPin(t *testing.T) {
 		web := *o.WebSocket
 		o.TLS, web.TLS, o.WebSocket = now, now, &web
 	})
-	eventually(t, "the clients without a pin are gone", func() bool { return n.clients.count() == len(remaining) })
+	wiretest.Eventually(t, "the clients without a pin are gone", func() bool { return n.clients.count() == len(remaining) })
 	for _, c := range remaining {
-		c.sync()
+		c.Sync()
 	}
 	for _, c := range n.closed.all() {
 		if !strings.HasPrefix(c.Reason, string(transport.ReasonTLSHandshake)) {
@@ -78,7 +79,7 @@ func TestReloadEndsRoutesWithoutPin(t *testing.T) {
 	waitForMesh(t, []*Node{a, b, c})
 	toB := a.routes.inSlot(b.ID(), soleSlot)
 	reload(t, a, func(o *Options) { o.Cluster.TLS = pinned(good) })
-	eventually(t, "a has no route to c", func() bool { return len(a.Routes()) == 1 })
+	wiretest.Eventually(t, "a has no route to c", func() bool { return len(a.Routes()) == 1 })
 	if a.routes.inSlot(b.ID(), soleSlot) != toB {
 		t.Error("the route to b is another one")
 	}

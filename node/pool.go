@@ -2,11 +2,11 @@ package node
 
 import (
 	"fmt"
-	"hash/fnv"
 	"math/rand/v2"
 	"strconv"
 	"time"
 
+	"shoal/node/pubsub"
 	"shoal/node/transport"
 	"shoal/wire"
 )
@@ -49,14 +49,6 @@ func poolSize(ours, theirs int) int {
 	return max(ours, theirs)
 }
 
-// accountIndex returns the number of the connection that carries an account, given the sender's own
-// size of the pool.
-func accountIndex(account string, size int) int {
-	h := fnv.New32a()
-	h.Write([]byte(account))
-	return int(h.Sum32() % uint32(size))
-}
-
 // place finds the slot of a connection whose other side has introduced itself.
 func (r *route) place() error {
 	own, peer := r.node.options().Cluster.PoolSize, r.peer()
@@ -70,12 +62,13 @@ func (r *route) place() error {
 	}
 	account := peer.RouteAccount
 	switch {
-	case account != "" && !r.node.accounts.has(account):
+	case account != "" && !r.node.broker.HasAccount(account):
 		return refusal(fmt.Sprintf("Unable to lookup account %q: account missing", account))
 	case account != "":
 		// Without a pool, the other side will see that it cannot have this connection. Were it
 		// told so, it would try again for ever.
-		r.slot, r.carriage = account, carriage{account: account}
+		r.slot = account
+		r.SetScope(pubsub.Scope{Account: account})
 		return nil
 	case size == 0:
 		r.slot = soleSlot
@@ -84,10 +77,11 @@ func (r *route) place() error {
 		return refusal(fmt.Sprintf("Invalid route pool index: %d - pool size is %d", index, size))
 	}
 	r.slot = strconv.Itoa(index)
-	r.carriage = carriage{index: index, size: own}
+	scope := pubsub.Scope{Index: index, Size: own}
 	if !r.isShoal {
-		r.carriage.apart = r.node.accounts.system.name // as nats-server has it
+		scope.Except = r.node.options().SystemAccount // as nats-server has it
 	}
+	r.SetScope(scope)
 	return nil
 }
 
@@ -160,14 +154,6 @@ func (t *routes) poolDialed(id string, index int, ok bool) {
 	p.failures = min(p.failures+1, 6)
 	wait := minBackoff << p.failures
 	p.next = time.Now().Add(wait + rand.N(wait/5))
-}
-
-// dedicatedAccount returns the account that all operations of a route are about, nil if they name it.
-func (r *route) dedicatedAccount() []byte {
-	if !r.dedicated() {
-		return nil
-	}
-	return []byte(r.carriage.account)
 }
 
 // acknowledge answers a peer that gives an account a connection of its own.

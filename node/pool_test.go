@@ -6,16 +6,8 @@ import (
 	"testing"
 
 	"shoal/node/transport"
+	"shoal/wire/wiretest"
 )
-
-func TestAccountIndex(t *testing.T) {
-	// As nats-server spreads them over a pool of three.
-	for account, want := range map[string]int{"$G": 2, "$SYS": 0, "A": 0, "B": 0, "CC": 2, "ORDERS": 1} {
-		if got := accountIndex(account, 3); got != want {
-			t.Errorf("%s: %d, want %d", account, got, want)
-		}
-	}
-}
 
 func TestNegotiateCompression(t *testing.T) {
 	for _, tt := range []struct{ ours, theirs, want string }{
@@ -72,7 +64,7 @@ func TestPooledAndCompressed(t *testing.T) {
 		}
 		return true
 	}
-	eventually(t, "all pools are full", full)
+	wiretest.Eventually(t, "all pools are full", full)
 	for i, n := range nodes {
 		for _, r := range n.Routes() {
 			var k int
@@ -86,10 +78,10 @@ func TestPooledAndCompressed(t *testing.T) {
 		}
 	}
 	big := strings.Repeat("0123456789", 5_000)
-	var subs []*peer
+	var subs []*wiretest.Conn
 	for _, n := range nodes {
-		s := dial(t, n, quiet+"SUB all 1\r\n")
-		s.sync()
+		s := dial(t, n, wiretest.ConnectQuiet+"SUB all 1\r\n")
+		s.Sync()
 		subs = append(subs, s)
 	}
 	for _, n := range nodes {
@@ -99,10 +91,10 @@ func TestPooledAndCompressed(t *testing.T) {
 		t.Helper()
 		for i, n := range nodes {
 			text := fmt.Sprintf("%d of %s", i, big)
-			p := dial(t, n, quiet+fmt.Sprintf("PUB all %d\r\n%s\r\nPUB all 5\r\nhello\r\n", len(text), text))
-			p.sync()
+			p := dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("PUB all %d\r\n%s\r\nPUB all 5\r\nhello\r\n", len(text), text))
+			p.Sync()
 			for _, s := range subs {
-				s.want(message("all", "1", text) + message("all", "1", "hello"))
+				s.Want(wiretest.Msg("all", "1", text) + wiretest.Msg("all", "1", "hello"))
 			}
 		}
 	}
@@ -110,7 +102,7 @@ func TestPooledAndCompressed(t *testing.T) {
 	// A connection of a pool that is lost is made again.
 	lost := nodes[0].routes.registered()[0]
 	lost.Cut(&transport.Ending{Reason: transport.ReasonRouteRemoved})
-	eventually(t, "the connection has ended", func() bool {
+	wiretest.Eventually(t, "the connection has ended", func() bool {
 		for _, r := range nodes[0].routes.registered() {
 			if r == lost {
 				return false
@@ -118,7 +110,7 @@ func TestPooledAndCompressed(t *testing.T) {
 		}
 		return true
 	})
-	eventually(t, "all pools are full again", full)
+	wiretest.Eventually(t, "all pools are full again", full)
 	for _, n := range nodes {
 		waitForInterest(t, n, len(nodes)-1)
 	}

@@ -50,13 +50,13 @@ var errOutOfReach = errors.New("nothing gets through to it")
 // giveUp cuts a route to a peer that is out of reach.
 func (r *route) giveUp() {
 	if r.reach() == unreachable {
-		r.endStale(r.Cut, errOutOfReach) // it cannot be told
+		r.EndStale(r.Cut, errOutOfReach) // it cannot be told
 	}
 }
 
 // getsOn reports whether a route works, though slowly, so that the answer may be behind something else.
 func (r *route) getsOn(reach reach, now time.Time) bool {
-	return reach == struggling || reach == reachable && now.UnixNano()-r.lastIn.Load() < int64(silentTime)
+	return reach == struggling || reach == reachable && now.UnixNano()-r.State().LastActive < int64(silentTime)
 }
 
 // probe closes a route unless it answers a PING in time. To one that gets on slowly it gives more time.
@@ -111,9 +111,9 @@ func (r *route) checkProbe(now time.Time) time.Time {
 	took := now.Sub(p.sent).Round(time.Millisecond)
 	p.mu.Unlock()
 	if reach == unreachable {
-		r.endStale(r.Cut, errOutOfReach) // it cannot be told
+		r.EndStale(r.Cut, errOutOfReach) // it cannot be told
 	} else {
-		r.endStale(r.End, fmt.Errorf("no answer for %v", took))
+		r.EndStale(r.End, fmt.Errorf("no answer for %v", took))
 	}
 	return time.Time{}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"shoal/node/certs"
+	"shoal/wire/wiretest"
 )
 
 // proxyHead returns a header of the second version.
@@ -116,24 +117,24 @@ func TestThroughProxy(t *testing.T) {
 			if first := readInfo(t, nc); first.ClientIP != "" {
 				t.Errorf("%s: the first INFO says %s", tt.name, first.ClientIP)
 			}
-			asPeer(t, nc, tt.header).wantEnd("")
-			eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
+			asPeer(t, nc, tt.header).WantEnd("")
+			wiretest.Eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
 			continue
 		}
 		for _, cut := range []int{0, 3, len(tt.header) - 1, len(tt.header)} { // all at once, and in two parts
 			nc := bare(t, n)
 			readInfo(t, nc)
 			p := asPeer(t, nc, tt.header[:cut])
-			p.send(tt.header[cut:] + `CONNECT {"verbose":false,"protocol":1}` + "\r\nPING\r\nSUB a 1\r\nPING\r\n")
+			p.Send(tt.header[cut:] + `CONNECT {"verbose":false,"protocol":1}` + "\r\nPING\r\nSUB a 1\r\nPING\r\n")
 			want, err := netip.ParseAddrPort(tt.want)
 			if err != nil {
 				want = netip.MustParseAddrPort(nc.LocalAddr().String())
 			}
-			p.want("PONG\r\n")
-			if line := p.line(); !strings.Contains(line, fmt.Sprintf(`"client_ip":"%s"`, want.Addr())) {
+			p.Want("PONG\r\n")
+			if line := p.Line(); !strings.Contains(line, fmt.Sprintf(`"client_ip":"%s"`, want.Addr())) {
 				t.Errorf("%s: the client is told %s, want %s", tt.name, line, want)
 			}
-			p.want("PONG\r\n")
+			p.Want("PONG\r\n")
 			c := n.clients.all()[0]
 			if ip, port := c.HostPort(); ip != want.Addr().String() || port != int(want.Port()) {
 				t.Errorf("%s: it is shown with %s and %d, want %s", tt.name, ip, port, want)
@@ -142,19 +143,19 @@ func TestThroughProxy(t *testing.T) {
 				t.Errorf("%s: the log says %s, want %s", tt.name, addr, want)
 			}
 			nc.Close()
-			eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
+			wiretest.Eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
 		}
 	}
 	// Whoever sends none has come without a proxy.
-	p := dial(t, n, quiet)
-	p.sync()
+	p := dial(t, n, wiretest.ConnectQuiet)
+	p.Sync()
 	reload(t, n, func(o *Options) { o.ProxyProtocol = false })
 	nc := bare(t, n)
 	if first := readInfo(t, nc); first.ClientIP != "127.0.0.1" {
 		t.Errorf("without the protocol the first INFO says %q", first.ClientIP)
 	}
-	asPeer(t, nc, proxyHeaders[0].header).wantEnd("-ERR 'Unknown Protocol Operation'\r\n")
-	p.sync()
+	asPeer(t, nc, proxyHeaders[0].header).WantEnd("-ERR 'Unknown Protocol Operation'\r\n")
+	p.Sync()
 }
 
 // The header comes before TLS, whichever way that begins.
@@ -164,7 +165,7 @@ func TestThroughProxyWithTLS(t *testing.T) {
 		"required":      func(*certs.Files) {},
 		"available":     func(f *certs.Files) { f.AllowPlain = true },
 		"first":         func(f *certs.Files) { f.HandshakeFirst = true },
-		"perhaps first": func(f *certs.Files) { f.HandshakeFirst, f.HandshakeDelay = true, patience },
+		"perhaps first": func(f *certs.Files) { f.HandshakeFirst, f.HandshakeDelay = true, wiretest.Timeout },
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := pki.options(tune)
@@ -180,7 +181,7 @@ func TestThroughProxyWithTLS(t *testing.T) {
 					t.Errorf("INFO says %q", first.ClientIP)
 				}
 			}
-			asPeer(t, secure, quiet).sync()
+			asPeer(t, secure, wiretest.ConnectQuiet).Sync()
 			if ip, _ := n.clients.all()[0].HostPort(); ip != "192.0.2.7" {
 				t.Errorf("the client is at %s", ip)
 			}
@@ -194,11 +195,11 @@ func TestSilentProxy(t *testing.T) {
 	nc := bare(t, n)
 	readInfo(t, nc)
 	p := asPeer(t, nc, "PROXY TCP4 ")
-	eventually(t, "the client is there", func() bool { return n.clients.count() == 1 })
+	wiretest.Eventually(t, "the client is there", func() bool { return n.clients.count() == 1 })
 	c := n.clients.all()[0]
 	c.Wake() // as if the time were up
-	p.wantEnd("")
-	eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
+	p.WantEnd("")
+	wiretest.Eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
 
 	nc = bare(t, n)
 	readInfo(t, nc)
@@ -210,5 +211,5 @@ func TestSilentProxy(t *testing.T) {
 	if took := time.Since(began); took > proxyTime/2 {
 		t.Errorf("the end took %v", took)
 	}
-	p.wantEnd("")
+	p.WantEnd("")
 }

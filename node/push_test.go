@@ -6,26 +6,6 @@ import (
 	"testing"
 )
 
-func TestUnpackPush(t *testing.T) {
-	for _, packed := range []struct{ reply, subject string }{
-		{"$JS.ACK.S.C.1.1.1.17.4", "ev.0"},
-		{"$JS.ACK.S.C.1.1.1.17.4", "ev@x.0"},
-		{"$JS.ACK.S@1.C@2.1.1.1.17.4", "ev"},
-		{"$JS.ACK._.ABCDEFGH.S.C.1.1.1.17.4", "a.subject.with.more.dots@x"},
-		{"$JS.ACK.here@home.ABCDEFGH.S@1.C@2.1.1.1.17.4", "ev.0"},
-	} {
-		reply, subject, ok := unpackPush([]byte(packed.reply + "@" + packed.subject))
-		if !ok || string(reply) != packed.reply || string(subject) != packed.subject {
-			t.Errorf("%+v became %q and %q", packed, reply, subject)
-		}
-	}
-	for _, plain := range []string{"back@x", "$JS.ACK.S.C.1.1.1.17.4", "$JS.ACK.S@ev.0", "$JS.ACK.S@1.C@2.1.1.1.17.4", "$JS.ACK.S.C.1.1.1.17.4@"} {
-		if reply, subject, ok := unpackPush([]byte(plain)); ok {
-			t.Errorf("%s became %q and %q", plain, reply, subject)
-		}
-	}
-}
-
 // TestPushedMessagesThroughImports has a peer send what a stream pushes to an account that exports it. Clients of
 // the account that imports it see the subject under which it was published, however long the others are.
 func TestPushedMessagesThroughImports(t *testing.T) {
@@ -52,15 +32,15 @@ func TestPushedMessagesThroughImports(t *testing.T) {
 			t.Run(tt.user+" "+tt.subject+" "+sid, func(t *testing.T) {
 				group := fmt.Sprint("group-", i, "-", len(sid)) // which no client before this one was in
 				c := dial(t, n, as(tt.user)+"SUB "+tt.subject+" "+sid+"\r\nSUB "+tt.subject+" "+group+" q"+sid+"\r\n")
-				c.sync()
+				c.Sync()
 				for range 3 { // the later ones are remembered
-					p.send("RMSG A deliver." + long + " " + ack + "@ev.0 2\r\nhi\r\n")
-					c.want("MSG ev.0 " + sid + " " + ack + " 2\r\nhi\r\n")
-					p.send("HMSG A deliver." + long + " + " + ack + "@ev.0 " + group + " 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
-					c.want("HMSG ev.0 " + sid + " " + ack + " 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
-					c.want("HMSG ev.0 q" + sid + " " + ack + " 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
+					p.Send("RMSG A deliver." + long + " " + ack + "@ev.0 2\r\nhi\r\n")
+					c.Want("MSG ev.0 " + sid + " " + ack + " 2\r\nhi\r\n")
+					p.Send("HMSG A deliver." + long + " + " + ack + "@ev.0 " + group + " 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
+					c.Want("HMSG ev.0 " + sid + " " + ack + " 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
+					c.Want("HMSG ev.0 q" + sid + " " + ack + " 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
 				}
-				c.sync()
+				c.Sync()
 			})
 		}
 	}

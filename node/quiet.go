@@ -28,7 +28,7 @@ func (q *quietRoutes) try(n *Node, now time.Time) {
 		if !isShoal(r.peer()) {
 			continue // pingQuiet does it
 		}
-		last := time.Unix(0, r.lastIn.Load())
+		last := time.Unix(0, r.State().LastActive)
 		if r.tried.After(last) {
 			last = r.tried
 		}
@@ -45,7 +45,7 @@ func (q *quietRoutes) try(n *Node, now time.Time) {
 // pingQuiet pings the peer if nothing has come for some seconds, so that peerLog finds out soon whether it hangs. That is for
 // peers that do not gossip, as nobody else watches over them. When the route is closed does not depend on it.
 func (r *route) pingQuiet(now time.Time) {
-	if now.UnixNano()-r.lastIn.Load() >= int64(r.node.quietRoute) && r.liveness.ask(now) {
-		r.SendLine(pingLine)
+	if now.UnixNano()-r.State().LastActive >= int64(r.node.quietRoute) {
+		r.Ping(now)
 	}
 }

@@ -3,6 +3,8 @@ package node
 import (
 	"testing"
 	"time"
+
+	"shoal/wire/wiretest"
 )
 
 // TestQuietRoutesAreTried has nothing come over the routes of a node: it tries each in turn, one at a time.
@@ -10,7 +12,7 @@ func TestQuietRoutesAreTried(t *testing.T) {
 	n := startLone(t)
 	startPeer(t, "a", ClusterOptions{Name: "C"}, []*Node{n})
 	startPeer(t, "b", ClusterOptions{Name: "C"}, []*Node{n})
-	eventually(t, "there are two routes", func() bool { return len(n.routes.registered()) == 2 })
+	wiretest.Eventually(t, "there are two routes", func() bool { return len(n.routes.registered()) == 2 })
 	pongs := func() (sum uint64, tried int) {
 		for _, r := range n.routes.registered() {
 			sum += r.pongs.Load()
@@ -36,7 +38,7 @@ func TestQuietRoutesAreTried(t *testing.T) {
 		q.try(n, now.Add(quietStep/2)) // too soon
 		now = now.Add(quietStep)
 	}
-	eventually(t, "the peers have answered", func() bool { sum, _ := pongs(); return sum >= before+2 })
+	wiretest.Eventually(t, "the peers have answered", func() bool { sum, _ := pongs(); return sum >= before+2 })
 }
 
 // TestPeerWithoutGossipHangs has a peer stop to answer that no gossip watches over. The node finds out by itself, and says so
@@ -45,17 +47,17 @@ func TestPeerWithoutGossipHangs(t *testing.T) {
 	n := startLone(t, func(n *Node) { n.quietRoute = 10 * time.Millisecond })
 	p := joinRoute(t, n, "X")
 	silent := func() bool { return !n.Routes()[0].Silent.IsZero() }
-	eventually(t, "the route counts as silent", silent)
+	wiretest.Eventually(t, "the route counts as silent", silent)
 	for _, s := range n.servers() {
 		if !s.Self && (s.Liveness != "suspect" || s.Since == 0) {
 			t.Errorf("the overview has %+v", s)
 		}
 	}
-	p.want("PING\r\n") // one, as the others would say no more
-	p.send("PONG\r\n")
-	eventually(t, "the route answers again", func() bool {
+	p.Want("PING\r\n") // one, as the others would say no more
+	p.Send("PONG\r\n")
+	wiretest.Eventually(t, "the route answers again", func() bool {
 		if silent() {
-			p.send("PONG\r\n")
+			p.Send("PONG\r\n")
 		}
 		return !silent()
 	})

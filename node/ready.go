@@ -49,7 +49,7 @@ func (n *Node) Synchronized() bool {
 // Ready reports whether the interest of all peers that were there when the node started has been known
 // once. It stays so when peers come and go later, which is what [Node.Synchronized] is about.
 func (n *Node) Ready() bool {
-	if !n.interest.enabled {
+	if n.options().Cluster.Port == 0 {
 		return true
 	}
 	select {

@@ -12,6 +12,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/auth"
+	"shoal/node/pubsub"
 	"shoal/node/transport"
 )
 
@@ -40,17 +41,14 @@ func (n *Node) Reload(ctx context.Context, opts Options) error {
 	if err := old.mayBecome(&opts); err != nil {
 		return err
 	}
-	compiled, err := n.accounts.compile(&opts)
-	if err != nil {
-		return err
-	}
 
 	inherit(opts.Authenticator, old.Authenticator)
 	if opts.WebSocket != nil {
 		inherit(opts.WebSocket.Authenticator, old.WebSocket.Authenticator)
 	}
-	n.judgeAgain(old, &opts, compiled)
-	n.setLimits(&opts)
+	if err := n.judgeAgain(&opts); err != nil {
+		return err
+	}
 	if p := opts.Cluster.Permissions; !reflect.DeepEqual(p, old.Cluster.Permissions) {
 		n.permitRoutes(p)
 	}
@@ -85,7 +83,7 @@ func (n *Node) SetPendingBudget(bytes int) {
 	opts := *n.options()
 	opts.PendingBudget = bytes
 	n.opts.Store(&opts)
-	n.setLimits(&opts)
+	n.engine.Reload(n.brokerOptions(&opts).Transport)
 }
 
 // mayBecome returns an error if what other says cannot be had without a new start.
@@ -142,65 +140,20 @@ func inherit(now, old Authenticator) {
 }
 
 // judgeAgain has the options be those of the node, and accounts and clients be as they say.
-func (n *Node) judgeAgain(old, opts *Options, compiled map[string]*terms) {
-	t := &n.accounts
-	t.changing.Lock()
-	n.opts.Store(opts)
-	imports := func(o AccountOptions) []Import { return o.Imports }
-	imported := !reflect.DeepEqual(byAccount(old.Accounts, imports), byAccount(opts.Accounts, imports))
-	t.configure(compiled)
-	numbers := make(map[*account]int64)
-	var moves []move
+func (n *Node) judgeAgain(opts *Options) error {
 	ended := 0
-	for _, c := range n.clients.all() {
-		home := c.judge(opts)
-		if home == nil {
-			ended++
-			continue
-		}
-		if numbers[home]++; home.terms.Load().limits.excludes(numbers[home]) {
-			ended++
-			c.End(tooManyOfAccount)
-			continue
-		}
-		moving := home != c.home.Load()
-		if moving {
-			moves = append(moves, move{c, home})
-		}
-		for _, s := range c.subs.all() {
-			switch {
-			case !c.keep(s):
-			case moving:
-				s.join(home)
-			case imported:
-				s.reshadow()
+	err := n.broker.Reload(n.brokerOptions(opts), func(r *pubsub.Review) {
+		n.opts.Store(opts)
+		for _, c := range n.clients.all() {
+			if !c.reauthorize(r, opts) {
+				ended++
 			}
 		}
-	}
-	// Peers have to know before anybody publishes there; those of a node that drains choose others.
-	n.interest.withdrawQueues(n.engine, func(key topicKey) bool { return n.sendsAway() && n.hasMembersElsewhere(key) })
-	for _, m := range moves {
-		m.begin()
-	}
-	for _, a := range t.all() {
-		a.index.Invalidate(">") // readers remember who may publish what, and where it goes
-	}
-	t.changing.Unlock()
-	n.finishMoves(moves)
+	})
 	if ended > 0 {
 		n.log.Warn("Clients were disconnected, as they would not be let in any more", "number", ended)
 	}
-}
-
-// byAccount returns what is configured of each account that has something of it.
-func byAccount[T any](list []AccountOptions, of func(AccountOptions) []T) map[string][]T {
-	m := make(map[string][]T)
-	for _, o := range list {
-		if v := of(o); len(v) > 0 {
-			m[o.Name] = v
-		}
-	}
-	return m
+	return err
 }
 
 // reloadCluster has the cluster be as the options say.

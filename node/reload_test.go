@@ -16,6 +16,7 @@ import (
 	"shoal/membership"
 	"shoal/node/auth"
 	"shoal/wire"
+	"shoal/wire/wiretest"
 )
 
 // reload changes the options of a node.
@@ -80,9 +81,9 @@ func TestReloadIsAllOrNothing(t *testing.T) {
 			}
 		})
 	}
-	c := dial(t, n, quiet)
-	dial(t, n, quiet).sync()
-	c.sync()
+	c := dial(t, n, wiretest.ConnectQuiet)
+	dial(t, n, wiretest.ConnectQuiet).Sync()
+	c.Sync()
 }
 
 func TestReloadOfANodeThatWasNotStarted(t *testing.T) {
@@ -98,28 +99,28 @@ func TestReloadOfANodeThatWasNotStarted(t *testing.T) {
 func TestReloadOfLimits(t *testing.T) {
 	n := startNode(t, Options{MaxPayload: 4})
 	c := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nSUB x 1\r\n")
-	c.sync()
+	c.Sync()
 	wantMaxPayload := func(want int) {
 		t.Helper()
-		info, err := wire.ParseInfo([]byte(strings.TrimPrefix(c.line(), "INFO ")))
+		info, err := wire.ParseInfo([]byte(strings.TrimPrefix(c.Line(), "INFO ")))
 		if err != nil || info.MaxPayload != want {
 			t.Fatalf("got INFO with max_payload %d (%v), want %d", info.MaxPayload, err, want)
 		}
 	}
 	wantMaxPayload(4)
-	last := dial(t, n, quiet)
-	last.sync()
+	last := dial(t, n, wiretest.ConnectQuiet)
+	last.Sync()
 	reload(t, n, func(o *Options) { o.MaxPayload = 8; o.MaxConnections = 1; o.MaxSubscriptions = 1 })
-	last.wantEnd("-ERR 'maximum connections exceeded'\r\n")
+	last.WantEnd("-ERR 'maximum connections exceeded'\r\n")
 	wantMaxPayload(8)
-	c.send("PUB x 8\r\n12345678\r\nSUB y 2\r\n")
-	c.want(message("x", "1", "12345678"))
-	c.want("-ERR 'maximum subscriptions exceeded'\r\n")
-	dial(t, n, "").wantEnd("-ERR 'maximum connections exceeded'\r\n")
+	c.Send("PUB x 8\r\n12345678\r\nSUB y 2\r\n")
+	c.Want(wiretest.Msg("x", "1", "12345678"))
+	c.Want("-ERR 'maximum subscriptions exceeded'\r\n")
+	dial(t, n, "").WantEnd("-ERR 'maximum connections exceeded'\r\n")
 	reload(t, n, func(o *Options) { o.MaxPayload = 7; o.MaxConnections = 2 })
 	wantMaxPayload(7)
-	c.send("PUB x 8\r\n12345678\r\n")
-	c.wantEnd("-ERR 'Maximum Payload Violation'\r\n")
+	c.Send("PUB x 8\r\n12345678\r\n")
+	c.WantEnd("-ERR 'Maximum Payload Violation'\r\n")
 }
 
 func TestReloadOfUsers(t *testing.T) {
@@ -132,10 +133,10 @@ func TestReloadOfUsers(t *testing.T) {
 		{Name: "loses", Account: "B"},
 	}
 	n := startNode(t, Options{Accounts: accounts, Authenticator: users(t, who...)})
-	clients := make(map[string]*peer)
+	clients := make(map[string]*wiretest.Conn)
 	for _, u := range who {
 		c := dial(t, n, as(u.Name)+"SUB x 1\r\n")
-		c.sync()
+		c.Sync()
 		clients[u.Name] = c
 	}
 	reload(t, n, func(o *Options) {
@@ -145,21 +146,21 @@ func TestReloadOfUsers(t *testing.T) {
 	})
 	for name, c := range clients {
 		if name != "stays" {
-			c.wantEnd("")
+			c.WantEnd("")
 		}
 	}
-	dial(t, n, as("fresh")+"PUB x 2\r\nhi\r\n").sync()
-	clients["stays"].want(message("x", "1", "hi"))
-	dial(t, n, as("goes")).wantEnd("-ERR 'Authorization Violation'\r\n")
+	dial(t, n, as("fresh")+"PUB x 2\r\nhi\r\n").Sync()
+	clients["stays"].Want(wiretest.Msg("x", "1", "hi"))
+	dial(t, n, as("goes")).WantEnd("-ERR 'Authorization Violation'\r\n")
 
 	t.Run("nobody has to log in", func(t *testing.T) {
 		g := dial(t, n, as("moves"))
-		g.sync()
+		g.Sync()
 		reload(t, n, func(o *Options) { o.Authenticator = nil; o.Accounts = nil })
-		clients["stays"].wantEnd("") // has an account of which nothing is left
-		g.sync()
+		clients["stays"].WantEnd("") // has an account of which nothing is left
+		g.Sync()
 		reload(t, n, func(o *Options) { o.Authenticator = users(t, auth.User{Name: "moves"}) })
-		g.wantEnd("")
+		g.WantEnd("")
 	})
 }
 
@@ -167,18 +168,18 @@ func TestReloadOfPermissions(t *testing.T) {
 	mayAll := auth.User{Name: "all"}
 	n := startNode(t, Options{Authenticator: users(t, mayAll, auth.User{Name: "u", Permissions: only([]string{"p"}, []string{"a", "b", "c.>"})})})
 	c := dial(t, n, as("u")+"SUB a 1\r\nSUB b q 2\r\nSUB c.> 3\r\n")
-	c.sync()
-	c.send("PUB s 0\r\n\r\nPUB s 0\r\n\r\nPUB p 0\r\n\r\n") // what may be published is remembered
+	c.Sync()
+	c.Send("PUB s 0\r\n\r\nPUB s 0\r\n\r\nPUB p 0\r\n\r\n") // what may be published is remembered
 	for range 2 {
-		c.want("-ERR 'Permissions Violation for Publish to \"s\"'\r\n")
+		c.Want("-ERR 'Permissions Violation for Publish to \"s\"'\r\n")
 	}
-	c.sync()
+	c.Sync()
 	narrowed := only([]string{"s"}, []string{"c.>"})
 	narrowed.Subscribe.Deny = []string{"c.d"}
 	reload(t, n, func(o *Options) {
 		o.Authenticator = users(t, mayAll, auth.User{Name: "u", Permissions: narrowed})
 	})
-	lines := []string{c.line(), c.line()}
+	lines := []string{c.Line(), c.Line()}
 	slices.Sort(lines)
 	want := []string{
 		`-ERR 'Permissions Violation for Subscription to "a" (sid "1")'`,
@@ -187,17 +188,17 @@ func TestReloadOfPermissions(t *testing.T) {
 	if !slices.Equal(lines, want) {
 		t.Errorf("got %q, want %q", lines, want)
 	}
-	dial(t, n, as("all")+"PUB a 0\r\n\r\nPUB b 0\r\n\r\nPUB c.d 0\r\n\r\nPUB c.e 2\r\nhi\r\n").sync()
-	c.want(message("c.e", "3", "hi"))
-	c.send("PUB s 0\r\n\r\nPUB p 0\r\n\r\n")
-	c.want("-ERR 'Permissions Violation for Publish to \"p\"'\r\n")
-	c.sync()
+	dial(t, n, as("all")+"PUB a 0\r\n\r\nPUB b 0\r\n\r\nPUB c.d 0\r\n\r\nPUB c.e 2\r\nhi\r\n").Sync()
+	c.Want(wiretest.Msg("c.e", "3", "hi"))
+	c.Send("PUB s 0\r\n\r\nPUB p 0\r\n\r\n")
+	c.Want("-ERR 'Permissions Violation for Publish to \"p\"'\r\n")
+	c.Sync()
 	reload(t, n, func(o *Options) { o.Authenticator = users(t, mayAll, auth.User{Name: "u"}) })
-	dial(t, n, as("all")+"PUB c.d 2\r\nhi\r\n").sync()
-	c.want(message("c.d", "3", "hi"))
-	c.send("SUB a 1\r\nPUB a 1\r\nx\r\n")
-	c.want(message("a", "1", "x"))
-	if got := n.accounts.len(); got != 2 {
+	dial(t, n, as("all")+"PUB c.d 2\r\nhi\r\n").Sync()
+	c.Want(wiretest.Msg("c.d", "3", "hi"))
+	c.Send("SUB a 1\r\nPUB a 1\r\nx\r\n")
+	c.Want(wiretest.Msg("a", "1", "x"))
+	if got := n.Index("").Subscriptions; got != 2 {
 		t.Errorf("there are %d subscriptions, want 2", got)
 	}
 }
@@ -205,16 +206,16 @@ func TestReloadOfPermissions(t *testing.T) {
 func TestReloadOfImports(t *testing.T) {
 	n := startTenants(t)
 	b := dial(t, n, as("B")+"SUB from.a.> 1\r\nSUB > 2\r\n")
-	b.sync()
+	b.Sync()
 	a := dial(t, n, as("A"))
 	heard := func(subject string, sids ...string) {
 		t.Helper()
-		a.send("PUB news.x 2\r\nhi\r\n")
-		a.sync()
+		a.Send("PUB news.x 2\r\nhi\r\n")
+		a.Sync()
 		var got []string
 		for range sids {
-			line := b.line()
-			b.want("hi\r\n")
+			line := b.Line()
+			b.Want("hi\r\n")
 			got = append(got, line)
 		}
 		slices.Sort(got)
@@ -223,7 +224,7 @@ func TestReloadOfImports(t *testing.T) {
 				t.Errorf("got %q, want %q", got[i], want)
 			}
 		}
-		b.sync()
+		b.Sync()
 	}
 	heard("from.a.news.x", "1", "2")
 	withImports := func(list ...Import) {
@@ -239,9 +240,9 @@ func TestReloadOfImports(t *testing.T) {
 	heard("news.x", "2")
 	withImports(Import{Account: "A", Subject: "news.*", To: "from.a.$1"})
 	heard("from.a.x", "1", "2")
-	b.send("UNSUB 1\r\nUNSUB 2\r\n")
-	b.sync()
-	if got := n.accounts.len(); got != 0 {
+	b.Send("UNSUB 1\r\nUNSUB 2\r\n")
+	b.Sync()
+	if got := n.Index("").Subscriptions; got != 0 {
 		t.Errorf("%d subscriptions are left", got)
 	}
 }
@@ -249,7 +250,7 @@ func TestReloadOfImports(t *testing.T) {
 // TestReloadKeepsOtherImports has what comes by an import that stays not be missed because of others.
 func TestReloadKeepsOtherImports(t *testing.T) {
 	n := startTenants(t)
-	dial(t, n, as("B")+"SUB > 1\r\n").sync()
+	dial(t, n, as("B")+"SUB > 1\r\n").Sync()
 	for i, step := range []struct {
 		imports           []Import
 		inserted, removed uint64
@@ -273,7 +274,7 @@ func TestReloadKeepsOtherImports(t *testing.T) {
 func TestReloadLosesNothing(t *testing.T) {
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "A", Account: "A"}, auth.User{Name: "B", Account: "B"}), Accounts: tenants()})
 	b := dial(t, n, as("B")+"SUB from.a.news.> 1\r\n")
-	b.sync()
+	b.Sync()
 	const messages = 2000
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -298,8 +299,8 @@ func TestReloadLosesNothing(t *testing.T) {
 	a := dial(t, n, as("A"))
 	for i := range messages {
 		text := fmt.Sprint(i)
-		a.send(fmt.Sprintf("PUB news.x %d\r\n%s\r\n", len(text), text))
-		b.want(message("from.a.news.x", "1", text))
+		a.Send(fmt.Sprintf("PUB news.x %d\r\n%s\r\n", len(text), text))
+		b.Want(wiretest.Msg("from.a.news.x", "1", text))
 	}
 	close(stop)
 }
@@ -319,7 +320,7 @@ func TestReloadWhileClientsComeAndGo(t *testing.T) {
 					return
 				}
 				go func() { _, _ = io.Copy(io.Discard, nc) }() // ends with nc
-				nc.SetWriteDeadline(time.Now().Add(patience))
+				nc.SetWriteDeadline(time.Now().Add(wiretest.Timeout))
 				_, _ = io.WriteString(nc, as("B")+"SUB > 1\r\nSUB from.> q 2\r\nSUB x 3\r\nUNSUB 3\r\n")
 				nc.Close()
 			}
@@ -337,11 +338,9 @@ func TestReloadWhileClientsComeAndGo(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	eventually(t, "no client is left", func() bool { return len(n.clients.all()) == 0 })
-	eventually(t, "no subscription is left", func() bool { return n.accounts.len() == 0 })
-	for name, a := range n.accounts.all() {
-		eventually(t, "account "+name+" counts no clients", func() bool { return a.clients.Load() == 0 })
-	}
+	wiretest.Eventually(t, "no client is left", func() bool { return len(n.clients.all()) == 0 })
+	wiretest.Eventually(t, "no subscription is left", func() bool { return n.Index("").Subscriptions == 0 })
+	waitForEmptyAccounts(t, n)
 }
 
 // TestReloadEqualsRestart compares a node that was reloaded, and a client of it that was there before, with
@@ -385,35 +384,35 @@ func TestReloadEqualsRestart(t *testing.T) {
 		return b
 	}
 	// start runs a node with a client of each user, who subscribes to everything.
-	start := func(configure func(*Options)) (*Node, map[string]*peer) {
+	start := func(configure func(*Options)) (*Node, map[string]*wiretest.Conn) {
 		var o Options
 		configure(&o)
 		n := startNode(t, o)
-		clients := make(map[string]*peer)
+		clients := make(map[string]*wiretest.Conn)
 		for _, name := range names {
 			clients[name] = dial(t, n, subscribing(name)+"PING\r\n")
-			clients[name].until("PONG")
+			until(clients[name], "PONG")
 		}
 		return n, clients
 	}
 	// behaviour is what clients get when each user publishes to every subject.
-	behaviour := func(t testing.TB, n *Node, clients map[string]*peer) string {
+	behaviour := func(t testing.TB, n *Node, clients map[string]*wiretest.Conn) string {
 		var b strings.Builder
 		for _, from := range names {
 			p := dial(t, n, as(from))
-			p.sync()
+			p.Sync()
 			for _, s := range subjectList {
-				p.send("PUB " + s + " 0\r\n\r\n")
-				p.send("PING\r\n")
-				fmt.Fprintln(&b, from, s, p.until("PONG"))
+				p.Send("PUB " + s + " 0\r\n\r\n")
+				p.Send("PING\r\n")
+				fmt.Fprintln(&b, from, s, until(p, "PONG"))
 				for _, to := range names {
-					clients[to].send("PING\r\n")
-					got := clients[to].until("PONG")
+					clients[to].Send("PING\r\n")
+					got := until(clients[to], "PONG")
 					slices.Sort(got)
 					fmt.Fprintln(&b, to, got)
 				}
 			}
-			p.nc.Close()
+			p.Conn.Close()
 		}
 		return b.String()
 	}
@@ -427,8 +426,8 @@ func TestReloadEqualsRestart(t *testing.T) {
 			reload(t, n, second)
 			// A client that was there has lost what it may not have any more, and asks for what it may.
 			for name, c := range clients {
-				c.send(strings.TrimPrefix(subscribing(name), as(name)) + "PING\r\n")
-				c.until("PONG")
+				c.Send(strings.TrimPrefix(subscribing(name), as(name)) + "PING\r\n")
+				until(c, "PONG")
 			}
 			got[0] = behaviour(t, n, clients)
 		}()
@@ -444,10 +443,10 @@ func TestReloadEqualsRestart(t *testing.T) {
 }
 
 // until returns the lines before one.
-func (p *peer) until(last string) (lines []string) {
-	p.t.Helper()
+func until(p *wiretest.Conn, last string) (lines []string) {
+	p.T.Helper()
 	for {
-		line := p.line()
+		line := p.Line()
 		if line == last {
 			return lines
 		}
@@ -466,7 +465,7 @@ func TestReloadOfRoutes(t *testing.T) {
 	waitForMesh(t, []*Node{a, b})
 	first := a.Routes()[0].ID
 	reload(t, a, func(o *Options) { o.Cluster.Routes = []*url.URL{routeURL(c)} })
-	eventually(t, "the configured route leads to c instead of b", func() bool {
+	wiretest.Eventually(t, "the configured route leads to c instead of b", func() bool {
 		// They know each other by now, so they may have another route, as servers of any mesh.
 		r := a.Routes()
 		return slices.ContainsFunc(r, func(r RouteInfo) bool { return r.RemoteName == "c" && r.Configured }) &&
@@ -483,7 +482,7 @@ func TestReloadOfClusterPassword(t *testing.T) {
 	changed := func(o *Options) { o.Cluster.Password = "changed" }
 	reload(t, a, changed)
 	reload(t, b, changed)
-	eventually(t, "there is another route", func() bool {
+	wiretest.Eventually(t, "there is another route", func() bool {
 		r := a.Routes()
 		return len(r) == 1 && r[0].ID != first
 	})
@@ -499,7 +498,7 @@ func TestReloadOfJoinAndKeys(t *testing.T) {
 	reload(t, b, func(o *Options) { o.Cluster.Join = []string{a.ClusterAddr().String()} })
 	waitForMesh(t, []*Node{a, b})
 	reload(t, a, func(o *Options) { o.Cluster.GossipKeys = [][]byte{key('b'), key('a')} })
-	eventually(t, "b seals with the new key", func() bool { return string(b.Membership().Keyring().Keys()[0]) == string(key('b')) })
+	wiretest.Eventually(t, "b seals with the new key", func() bool { return string(b.Membership().Keyring().Keys()[0]) == string(key('b')) })
 	reload(t, b, func(o *Options) { o.Cluster.GossipKeys = [][]byte{key('b')} })
-	eventually(t, "a has forgotten the old key", func() bool { return len(a.Membership().Keyring().Keys()) == 1 })
+	wiretest.Eventually(t, "a has forgotten the old key", func() bool { return len(a.Membership().Keyring().Keys()) == 1 })
 }

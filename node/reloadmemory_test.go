@@ -7,6 +7,7 @@ import (
 	"weak"
 
 	"shoal/node/auth"
+	"shoal/wire/wiretest"
 )
 
 // TestReloadLetsGoOfWhatWas reloads several times, while clients come that stay. Nothing may hold what an older
@@ -36,31 +37,31 @@ func TestReloadLetsGoOfWhatWas(t *testing.T) {
 	authenticator, accounts := configured(0)
 	n := startNode(t, Options{Authenticator: authenticator, Accounts: accounts})
 	type past struct {
-		options weak.Pointer[Options]
-		users   weak.Pointer[auth.Users]
-		terms   weak.Pointer[terms]
+		options  weak.Pointer[Options]
+		users    weak.Pointer[auth.Users]
+		accounts weak.Pointer[AccountOptions]
 	}
 	login := func(user string) string {
 		return fmt.Sprintf(`CONNECT {"verbose":false,"headers":true,"user":%q,"pass":"p"}`+"\r\n", user)
 	}
-	dial(t, n, login("there")+"SUB ask 1\r\n").sync()
+	dial(t, n, login("there")+"SUB ask 1\r\n").Sync()
 	var gone []past
 	for i := range 5 {
 		p := dial(t, n, login("here")+"SUB in.> 1\r\nSUB in.a 2\r\nPUB m.x 0\r\n\r\nPUB m.ask r 0\r\n\r\n")
-		p.sync()
-		p.sync()
+		p.Sync()
+		p.Sync()
 		dial(t, n, "") // has not said who it is
 		gone = append(gone, past{
 			weak.Make(n.options()),
 			weak.Make(n.options().Authenticator.(*auth.Users)),
-			weak.Make(n.accounts.get("HERE").terms.Load()),
+			weak.Make(&n.options().Accounts[0]),
 		})
 		reload(t, n, func(o *Options) { o.Authenticator, o.Accounts = configured(i + 1) })
 	}
-	eventually(t, "nothing holds what was", func() bool {
+	wiretest.Eventually(t, "nothing holds what was", func() bool {
 		runtime.GC()
 		for _, was := range gone {
-			if was.options.Value() != nil || was.users.Value() != nil || was.terms.Value() != nil {
+			if was.options.Value() != nil || was.users.Value() != nil || was.accounts.Value() != nil {
 				return false
 			}
 		}

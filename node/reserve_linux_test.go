@@ -11,6 +11,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"shoal/wire/wiretest"
 )
 
 // enterNetwork puts the test into a network of its own, where it may listen on all addresses. That holds for the
@@ -26,7 +28,7 @@ func enterNetwork(t *testing.T) {
 			t.Skipf("ip %s: %v, %s", args, err, out)
 		}
 	}
-	eventually(t, "packets to the address of IPv6 arrive", func() bool {
+	wiretest.Eventually(t, "packets to the address of IPv6 arrive", func() bool {
 		_, err := net.Dial("tcp", "[fd00:9::7]:9")
 		return errors.Is(err, syscall.ECONNREFUSED)
 	})

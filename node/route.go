@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shoal/node/pubsub"
 	"shoal/node/transport"
 	"shoal/throttle"
 	"shoal/wire"
@@ -20,22 +21,13 @@ const (
 	firstRoutePing = time.Second
 	// handshakeTime bounds how long the other side may take to introduce itself.
 	handshakeTime = 5 * time.Second
-	// maxRoutedPayload bounds a message that a peer sends, unless this node's own clients may send larger
-	// ones. The peer's limit for clients may be larger than this node's.
-	maxRoutedPayload = 64 << 20
-	// noPayload is the limit for whoever is no peer yet: 0 would be none.
-	noPayload = 1
-	// spareHeaders is how many bytes servers may add to a message of a client.
-	spareHeaders = 1 << 20
-
-	// spareControlLine is how much longer a line of a peer may be, in bytes, than one that a client sends:
-	// the account and all the queue groups in which somebody is to get the message are added to that.
-	spareControlLine = 16 << 20
 )
 
 // route is a connection to another server of the cluster. How it becomes one is told in handshake.go.
 type route struct {
-	conn
+	pubsub.Route
+	node *Node
+
 	attempt *attempt // by which the node has dialled, nil if it has accepted
 	sole    bool     // no other server is behind the address that was dialled
 
@@ -43,10 +35,9 @@ type route struct {
 	admitted    bool             // the other side may be a peer: what it has shown of itself is enough
 	newcomer    *throttle.Ticket // until then, if it has dialled
 	proof       challenge
-	slot        string   // of the connection among those to the peer
-	lastAccount *account // that an operation was about
-	compression string   // mode that both sides agreed on
-	awaitsInfo  bool     // compression has begun here, but not yet at the other side
+	slot        string // of the connection among those to the peer
+	compression string // mode that both sides agreed on
+	awaitsInfo  bool   // compression has begun here, but not yet at the other side
 	isShoal     bool
 	owed        int // PONGs that wait for registration
 
@@ -63,16 +54,13 @@ type route struct {
 	handshake transport.Alarm
 	pongs     atomic.Uint64
 	probing   probe
-	liveness  liveness
-	vigil     vigil
 }
 
 // newRoute makes the connection over nc a route: one that was dialled, or accepted if a is nil.
 func (n *Node) newRoute(nc net.Conn, a *attempt) *route {
-	r := &route{attempt: a}
-	r.conn.init(n, nc, n.lastID.Add(1), r, &n.limits.route)
-	r.conn.isRoute = true
-	r.log(slog.LevelDebug, "Route connection created")
+	r := &route{node: n, attempt: a}
+	r.Open(n.broker, nc, r)
+	r.Log(slog.LevelDebug, "Route connection created")
 	return r
 }
 
@@ -80,13 +68,20 @@ func (n *Node) newRoute(nc net.Conn, a *attempt) *route {
 func (r *route) begin() {
 	go func() {
 		defer r.node.engine.Goroutines.Done() // routes.add has counted it
-		if err := r.guard(r.encrypt); err != nil {
-			r.conclude(err)
-			return
-		}
-		r.greet()
-		r.conn.serve()
+		r.Serve(func() error {
+			err := r.encrypt()
+			if err == nil {
+				r.greet()
+			}
+			return err
+		})
 	}()
+}
+
+// discard closes a connection that came while the node stops.
+func (r *route) discard() {
+	r.Cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
+	r.Serve(nil)
 }
 
 // greet sends what an accepting side begins with, and starts the alarms.
@@ -105,7 +100,6 @@ func (r *route) greet() {
 	n.engine.Alarms.Set(&r.handshake, time.Now().Add(patience))
 	r.ping.Fire = r.checkPing
 	r.probing.alarm.Fire = r.checkProbe
-	r.vigil.init(r)
 }
 
 // peer returns what the other side has said of itself, or nil.
@@ -118,7 +112,7 @@ const maxStrangers = 512
 // have become a stream of gossip meanwhile.
 func (r *route) giveWay() {
 	if r.node.strangerLines.Allow(time.Now(), r.IP()) {
-		r.log(slog.LevelWarn, "There are too many connections to the cluster port that do not say who they are, closing the oldest of this address")
+		r.Log(slog.LevelWarn, "There are too many connections to the cluster port that do not say who they are, closing the oldest of this address")
 	}
 	r.Cut(&transport.Ending{Reason: transport.ReasonClientClosed})
 }
@@ -144,32 +138,15 @@ func (r *route) sendsAway() bool {
 	return r.leaving.Load() || isShoal(peer) && peer.Shoal.Draining
 }
 
-// kind implements handler.
-func (r *route) kind() string { return "Router" }
-
-// configure implements handler.
-func (r *route) configure(p *wire.Parser) {
-	p.Role = wire.FromRoute
-	p.Headers = true
-	p.DedicatedAccount = r.dedicatedAccount()
-	// Whoever has proved nothing yet can introduce itself, and not make this node keep more than that.
-	p.MaxControlLine, p.MaxPayload = 0, noPayload
-	if r.admitted {
-		p.MaxControlLine = spareControlLine + r.node.options().MaxControlLine
-		// Headers that servers add come on top of what a client may send.
-		p.MaxPayload = max(maxRoutedPayload, r.node.options().MaxPayload+spareHeaders)
-	}
-}
-
-// admit implements handler. Nothing that comes before CONNECT is worth parsing.
-func (r *route) admit(b []byte) error {
+// Inspect implements [pubsub.Handler]. Nothing that comes before CONNECT is worth parsing.
+func (r *route) Inspect(b []byte) error {
 	if r.attempt != nil || r.admitted {
 		return nil
 	}
 	if gossip, err := beginsGossip(b); err != nil {
 		return err
 	} else if gossip {
-		return errHandedOver
+		return pubsub.HandOver(r.handOver)
 	}
 	if transport.StartsTLS(b) {
 		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("it wants TLS, which --cluster does not have here")}
@@ -180,44 +157,22 @@ func (r *route) admit(b []byte) error {
 	return nil
 }
 
-// introduced implements handler.
-func (r *route) introduced() bool { return false }
-
-// handle implements handler.
-func (r *route) handle(w *work, op *wire.Op) error {
-	if r.node.engine.Tracing() {
-		r.traceIn(op)
-	}
-	w.active = true
+// Handle implements [pubsub.Handler].
+func (r *route) Handle(op *wire.Op) error {
 	if !r.admitted && !r.mayPrecede(op.Verb) {
 		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
 	}
 	switch op.Verb {
 	case wire.RMsg, wire.RHMsg, wire.LMsg:
-		if isAsk(op) {
-			r.asked(op)
-			return nil
-		}
-		if op.HeaderLen > 0 {
-			if a := r.accountOf(op); a != nil && a.wantsTrace(op) {
-				r.deliverTraced(w, a, op)
-				return nil
-			}
-		}
-		r.deliver(w, op)
-		return nil
+		r.asked(op)
 	case wire.Connect:
-		return r.connect(w, op)
+		return r.connect(op)
 	case wire.Info:
-		return r.info(w, op)
-	case wire.RSub, wire.LSub:
-		r.addInterest(op)
-	case wire.RUnsub, wire.LUnsub:
-		r.removeInterest(op)
+		return r.info(op)
 	case wire.Ping:
-		r.pinged(w)
+		r.pinged()
 	case wire.Pong:
-		r.ponged(w)
+		r.ponged()
 	case wire.Err:
 		return r.refused(op)
 	}
@@ -236,29 +191,28 @@ func (r *route) mayPrecede(v wire.Verb) bool {
 	return false
 }
 
-// left implements handler.
-func (r *route) left(*transport.Ending, int) {
+// Closed implements [pubsub.Handler].
+func (r *route) Closed(e *transport.Ending, _ int) {
 	n := r.node
 	n.engine.Alarms.Cancel(&r.ping)
 	n.engine.Alarms.Cancel(&r.handshake)
 	n.engine.Alarms.Cancel(&r.probing.alarm)
-	n.engine.Alarms.Cancel(&r.vigil.alarm)
 	r.newcomer.Leave()
 	n.routes.remove(r)
+	r.LogClosed("Router", r.levelOfEnd(e.Reason.Level(), e))
 }
 
 // pinged answers PING. The first answer tells the other side that it has seen all our interest.
-func (r *route) pinged(w *work) {
+func (r *route) pinged() {
 	if r.peer() != nil && !r.registered.Load() {
 		r.owed++
 		return
 	}
-	w.batch.reply(pongLine)
+	r.Reply(pongLine)
 }
 
-func (r *route) ponged(w *work) {
+func (r *route) ponged() {
 	r.pongs.Add(1)
-	r.liveness.pong(time.Now())
 	if r.slot == "" {
 		return // they are not acquainted yet
 	}
@@ -269,7 +223,7 @@ func (r *route) ponged(w *work) {
 			r.node.routes.unregister(old)
 		}
 		if err := r.register(); err != nil {
-			r.End(endingOf(err))
+			r.End(err)
 			return
 		}
 	}
@@ -290,7 +244,7 @@ func (r *route) update(info *wire.ServerInfo) error {
 	if info.LameDuck || stops {
 		r.leaving.Store(true)
 		r.node.peerLog.leaves(info.ID)
-		r.avoid.set(endsSoon, true)
+		r.SetPenalty(pubsub.PenaltyLeaving, true)
 		r.node.urls.changed()
 		return nil
 	}
@@ -300,7 +254,7 @@ func (r *route) update(info *wire.ServerInfo) error {
 	}
 	// nats-server fixes the rest at the handshake; between shoal nodes it may change.
 	for _, c := range r.node.routes.to(info.ID) {
-		c.avoid.set(drains, info.Shoal.Draining)
+		c.SetPenalty(pubsub.PenaltyDraining, info.Shoal.Draining)
 	}
 	r.remote.Store(info)
 	r.node.urls.changed()
@@ -314,7 +268,7 @@ func (r *route) refused(op *wire.Op) error {
 	}
 	err := fmt.Errorf("peer sent %s", op.Arg)
 	if r.registered.Load() {
-		r.log(slog.LevelError, "Route Error "+string(op.Arg))
+		r.Log(slog.LevelError, "Route Error "+string(op.Arg))
 	} else if strings.Contains(string(op.Arg), wire.TextAuthorization) {
 		err = fmt.Errorf("%w%s", err, compareClusters)
 	}
@@ -334,10 +288,6 @@ func (r *route) checkHandshake(time.Time) time.Time {
 // checkPing is the alarm for the next PING, which traffic does not put off.
 func (r *route) checkPing(now time.Time) time.Time {
 	opts := r.node.options()
-	if r.liveness.tick(now, false, cmp.Or(opts.Cluster.MaxPingsOut, opts.MaxPingsOut)) == livenessStale {
-		r.CheckSilence(now, opts.Cluster.PingInterval)
-	} else {
-		r.SendLine(pingLine)
-	}
+	r.CheckPing(now, opts.Cluster.PingInterval, cmp.Or(opts.Cluster.MaxPingsOut, opts.MaxPingsOut))
 	return now.Add(opts.Cluster.PingInterval)
 }

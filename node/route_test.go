@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"shoal/node/pubsub"
 	"shoal/wire"
+	"shoal/wire/wiretest"
 )
 
 // aRoute is what a server that is no shoal node sends when it dials, with its ID and cluster.
@@ -26,35 +28,32 @@ func startLone(t testing.TB, tune ...func(*Node)) *Node {
 }
 
 // dialRoute connects to the port for routes, swallows INFO and sends what is given.
-func dialRoute(t testing.TB, n *Node, send string) *peer {
+func dialRoute(t testing.TB, n *Node, send string) *wiretest.Conn {
 	t.Helper()
 	nc, err := net.Dial("tcp", n.ClusterAddr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newPeer(t, nc, send)
+	return wiretest.Open(t, nc, send)
 }
 
 // joinRoute makes a route as a server that is no shoal node does, up to where both are registered,
 // and wants the node to announce the lines given.
-func joinRoute(t testing.TB, n *Node, id string, interest ...string) *peer {
+func joinRoute(t testing.TB, n *Node, id string, interest ...string) *wiretest.Conn {
 	t.Helper()
 	p := dialRoute(t, n, aRoute(id))
-	p.want("PING\r\n")
-	p.send("PONG\r\n")
+	p.Want("PING\r\n")
+	p.Send("PONG\r\n")
 	got := make(map[string]bool)
 	for range interest {
-		got[p.line()] = true
+		got[p.Line()] = true
 	}
 	for _, line := range interest {
 		if !got[line] {
 			t.Fatalf("announced %v, want %q", got, line)
 		}
 	}
-	p.sync()
-	if r := n.routes.inSlot(id, soleSlot); r != nil {
-		r.vigil.armed.Store(true) // or it would ping a peer that does not answer for a moment, which disturbs tests
-	}
+	p.Sync()
 	return p
 }
 
@@ -90,8 +89,8 @@ func TestRouteHandshakeErrors(t *testing.T) {
 			tt.cluster.Name = "C"
 			n := startPeer(t, "n", tt.cluster, nil)
 			p := dialRoute(t, n, tt.send)
-			p.wantEnd(tt.want)
-			eventually(t, "nothing is left", func() bool { return len(n.routes.everyone()) == 0 && n.accounts.len() == 0 })
+			p.WantEnd(tt.want)
+			wiretest.Eventually(t, "nothing is left", func() bool { return len(n.routes.everyone()) == 0 && n.Index("").Subscriptions == 0 })
 		})
 	}
 }
@@ -102,30 +101,30 @@ func TestRouteTakesLongLines(t *testing.T) {
 	n := startNode(t, Options{MaxControlLine: 1 << 20, Cluster: ClusterOptions{
 		Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	p := dialRoute(t, n, aRoute("X")+"PONG\r\n")
-	for p.line() != "PING" {
+	for p.Line() != "PING" {
 	}
-	p.send("RMSG $G " + strings.Repeat("a", 1<<20) + " 2\r\nhi\r\n" +
+	p.Send("RMSG $G " + strings.Repeat("a", 1<<20) + " 2\r\nhi\r\n" +
 		"RMSG $G a |" + strings.Repeat(" "+strings.Repeat("q", 4000), 1000) + " 2\r\nhi\r\nPING\r\n")
-	for p.line() != "PONG" {
+	for p.Line() != "PONG" {
 	}
 }
 
 // TestRouteTakesLongMessages has a peer pass on a message that is as long as those of clients may be, with
 // headers that it has added.
 func TestRouteTakesLongMessages(t *testing.T) {
-	const size = maxRoutedPayload + 1<<10
-	n := startNode(t, Options{MaxPayload: maxRoutedPayload, MaxPending: 2 * maxRoutedPayload, Cluster: ClusterOptions{
+	const size = pubsub.MaxRoutedPayload + 1<<10
+	n := startNode(t, Options{MaxPayload: pubsub.MaxRoutedPayload, MaxPending: 2 * pubsub.MaxRoutedPayload, Cluster: ClusterOptions{
 		Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	p := joinRoute(t, n, "X")
-	p.send(fmt.Sprintf("RMSG $G a %d\r\n", size) + strings.Repeat("x", size) + "\r\n")
-	p.sync()
+	p.Send(fmt.Sprintf("RMSG $G a %d\r\n", size) + strings.Repeat("x", size) + "\r\n")
+	p.Sync()
 }
 
 func TestRouteToItself(t *testing.T) {
 	n := startLone(t)
 	n.targets.configure(routeURL(n))
 	n.wakeDialer()
-	eventually(t, "the route to itself is ignored", func() bool {
+	wiretest.Eventually(t, "the route to itself is ignored", func() bool {
 		peers := n.Peers()
 		return len(peers) == 1 && peers[0].State == string(targetSelf)
 	})
@@ -136,8 +135,8 @@ func TestRouteToItself(t *testing.T) {
 
 func TestInterestIsAnnounced(t *testing.T) {
 	n := startLone(t)
-	c := dial(t, n, quiet+"SUB before 1\r\nSUB before crew 2\r\n")
-	c.sync()
+	c := dial(t, n, wiretest.ConnectQuiet+"SUB before 1\r\nSUB before crew 2\r\n")
+	c.Sync()
 	p := joinRoute(t, n, "X", "RS+ $G before", "RS+ $G before crew 1")
 	for _, step := range []struct{ send, want string }{
 		{"SUB foo 3\r\n", "RS+ $G foo\r\n"},
@@ -152,14 +151,14 @@ func TestInterestIsAnnounced(t *testing.T) {
 		{"SUB au 8\r\nUNSUB 8 1\r\n", "RS+ $G au\r\n"},
 		{"PUB au 0\r\n\r\n", "RS- $G au\r\n"},
 	} {
-		c.send(step.send + "PING\r\n")
-		for c.line() != "PONG" {
+		c.Send(step.send + "PING\r\n")
+		for c.Line() != "PONG" {
 		}
-		p.want(step.want)
-		p.sync()
+		p.Want(step.want)
+		p.Sync()
 	}
-	c.nc.Close()
-	got := []string{p.line(), p.line()}
+	c.Conn.Close()
+	got := []string{p.Line(), p.Line()}
 	for _, want := range []string{"RS- $G before", "RS- $G before crew"} {
 		if got[0] != want && got[1] != want {
 			t.Errorf("withdrawn %q, want %q", got, want)
@@ -170,10 +169,10 @@ func TestInterestIsAnnounced(t *testing.T) {
 // TestRoutedMessages sends messages as a peer does, and looks at what clients get.
 func TestRoutedMessages(t *testing.T) {
 	n := startLone(t)
-	c := dial(t, n, quiet+"SUB p 1\r\nSUB p q1 2\r\nSUB p q1 3\r\nSUB p q2 4\r\n")
-	c.sync()
+	c := dial(t, n, wiretest.ConnectQuiet+"SUB p 1\r\nSUB p q1 2\r\nSUB p q1 3\r\nSUB p q2 4\r\n")
+	c.Sync()
 	old := dial(t, n, `CONNECT {"verbose":false}`+"\r\nSUB p 9\r\n")
-	old.sync()
+	old.Sync()
 	p := joinRoute(t, n, "X", "RS+ $G p", "RS+ $G p q1 2", "RS+ $G p q2 1")
 	for _, tt := range []struct{ send, want, old string }{
 		{"RMSG $G p 2\r\nhi\r\n", "MSG p 1 2\r\nhi\r\n", "MSG p 9 2\r\nhi\r\n"},
@@ -195,20 +194,20 @@ func TestRoutedMessages(t *testing.T) {
 		{"RMSG $G p $JS.ACK.S@ev.0 2\r\nhi\r\n", "MSG p 1 $JS.ACK.S@ev.0 2\r\nhi\r\n", "MSG p 9 $JS.ACK.S@ev.0 2\r\nhi\r\n"},
 		{"RMSG $G nobody 2\r\nhi\r\n", "", ""},
 	} {
-		p.send(tt.send)
-		p.sync()
-		c.send("PING\r\n")
+		p.Send(tt.send)
+		p.Sync()
+		c.Send("PING\r\n")
 		want := tt.want + "PONG\r\n"
 		if strings.Contains(want, "Q") { // one of two members
-			got := c.read(len(want))
+			got := c.Read(len(want))
 			if got != strings.Replace(want, "Q", "2", 1) && got != strings.Replace(want, "Q", "3", 1) {
 				t.Fatalf("after %q got %q", tt.send, got)
 			}
 		} else {
-			c.want(want)
+			c.Want(want)
 		}
-		old.send("PING\r\n")
-		old.want(tt.old + "PONG\r\n")
+		old.Send("PING\r\n")
+		old.Want(tt.old + "PONG\r\n")
 	}
 }
 
@@ -235,12 +234,12 @@ func TestMessagesToPeer(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			n := startLone(t)
 			p := joinRoute(t, n, "X")
-			p.send(tt.interest)
-			p.sync()
-			c := dial(t, n, quiet+tt.send)
-			c.sync()
-			p.want(tt.want)
-			p.sync()
+			p.Send(tt.interest)
+			p.Sync()
+			c := dial(t, n, wiretest.ConnectQuiet+tt.send)
+			c.Sync()
+			p.Want(tt.want)
+			p.Sync()
 		})
 	}
 }
@@ -249,12 +248,12 @@ func TestMessagesToPeer(t *testing.T) {
 func TestTwoQueuesAtAPeer(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
-	p.send("RS+ $G p q1 1\r\nRS+ $G p q2 1\r\nRS+ $G p\r\n")
-	p.sync()
-	c := dial(t, n, quiet+"PUB p 2\r\nhi\r\n")
-	c.sync()
+	p.Send("RS+ $G p q1 1\r\nRS+ $G p q2 1\r\nRS+ $G p\r\n")
+	p.Sync()
+	c := dial(t, n, wiretest.ConnectQuiet+"PUB p 2\r\nhi\r\n")
+	c.Sync()
 	want := "RMSG $G p | q1 q2 2\r\nhi\r\n"
-	if got := p.read(len(want)); got != want && got != strings.Replace(want, "q1 q2", "q2 q1", 1) {
+	if got := p.Read(len(want)); got != want && got != strings.Replace(want, "q1 q2", "q2 q1", 1) {
 		t.Errorf("got %q", got)
 	}
 }
@@ -266,22 +265,22 @@ func TestManyQueuesAtAPeer(t *testing.T) {
 	const groups = 2500
 	name := strings.Repeat("q", 4000)
 	for i := range groups {
-		p.send(fmt.Sprintf("RS+ $G p %s%d 1\r\n", name, i))
+		p.Send(fmt.Sprintf("RS+ $G p %s%d 1\r\n", name, i))
 		if i == groups/2 {
-			p.sync()
-			c := dial(t, n, quiet+"PUB p 0\r\n\r\n")
-			c.sync()
-			if got := strings.Count(p.line(), name); got != i+1 {
+			p.Sync()
+			c := dial(t, n, wiretest.ConnectQuiet+"PUB p 0\r\n\r\n")
+			c.Sync()
+			if got := strings.Count(p.Line(), name); got != i+1 {
 				t.Errorf("%d groups are named, want %d", got, i+1)
 			}
-			p.line()
+			p.Line()
 		}
 	}
-	p.sync()
-	c := dial(t, n, quiet+"PUB p 0\r\n\r\n")
-	c.sync()
-	line := p.line()
-	if most := maxNamed + len("RMSG $G p |  0"); len(line) > most || len(line) < most-2*len(name) {
+	p.Sync()
+	c := dial(t, n, wiretest.ConnectQuiet+"PUB p 0\r\n\r\n")
+	c.Sync()
+	line := p.Line()
+	if most := 8<<20 + len("RMSG $G p |  0"); len(line) > most || len(line) < most-2*len(name) {
 		t.Errorf("a line of %d bytes, want hardly less than %d", len(line), most)
 	}
 }
@@ -291,20 +290,20 @@ func TestManyQueuesAtAPeer(t *testing.T) {
 func TestManyQueuesHere(t *testing.T) {
 	n := startLone(t)
 	const groups = 100
-	send, queues := quiet, ""
+	send, queues := wiretest.ConnectQuiet, ""
 	for i := range groups {
 		send += fmt.Sprintf("SUB p q%d %d\r\n", i, i)
 		queues = fmt.Sprintf(" q%d", i) + queues
 	}
 	c := dial(t, n, send)
-	c.sync()
+	c.Sync()
 	p := dialRoute(t, n, aRoute("X")+"PONG\r\n")
 	for range 3 { // the subject is remembered from the second time on
-		p.send("RMSG $G p | other" + queues + " 0\r\n\r\n")
+		p.Send("RMSG $G p | other" + queues + " 0\r\n\r\n")
 		got := make(map[string]bool)
 		for range groups {
-			got[c.line()] = true
-			c.line()
+			got[c.Line()] = true
+			c.Line()
 		}
 		for i := range groups {
 			if want := fmt.Sprintf("MSG p %d 0", i); !got[want] {
@@ -317,67 +316,67 @@ func TestManyQueuesHere(t *testing.T) {
 func TestWeightsDecide(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
-	p.send("RS+ $G p q 1\r\nRS+ $G p q 9\r\n") // the second line replaces the first
-	p.sync()
-	c := dial(t, n, quiet+"SUB p q 1\r\n")
-	c.sync()
-	p.want("RS+ $G p q 1\r\n")
+	p.Send("RS+ $G p q 1\r\nRS+ $G p q 9\r\n") // the second line replaces the first
+	p.Sync()
+	c := dial(t, n, wiretest.ConnectQuiet+"SUB p q 1\r\n")
+	c.Sync()
+	p.Want("RS+ $G p q 1\r\n")
 	const count = 2000
-	c.send(strings.Repeat("PUB p 0\r\n\r\n", count) + "PING\r\n")
+	c.Send(strings.Repeat("PUB p 0\r\n\r\n", count) + "PING\r\n")
 	local := 0
-	for c.line() != "PONG" {
+	for c.Line() != "PONG" {
 		local++
-		c.line()
+		c.Line()
 	}
 	if share := float64(local) / count; share < 0.05 || share > 0.2 {
 		t.Errorf("the member here got a share of %.3f, want a tenth", share)
 	}
 	for range count - local {
-		p.want("RMSG $G p | q 0\r\n\r\n")
+		p.Want("RMSG $G p | q 0\r\n\r\n")
 	}
-	p.sync()
+	p.Sync()
 }
 
 // TestBounce checks what becomes of a message for a queue group whose last member has left: it goes
 // to another peer, or back. Before that, the peer is told that there is no member.
 func TestBounce(t *testing.T) {
 	n := startLone(t)
-	c := dial(t, n, quiet+"SUB p q1 1\r\nSUB p 2\r\n")
-	c.sync()
+	c := dial(t, n, wiretest.ConnectQuiet+"SUB p q1 1\r\nSUB p 2\r\n")
+	c.Sync()
 	from := joinRoute(t, n, "X", "RS+ $G p q1 1", "RS+ $G p")
-	from.send("RS+ $G p q1 1\r\n")
-	from.sync()
-	c.send("UNSUB 1\r\n")
-	c.sync()
-	from.want("RS- $G p q1\r\n")
-	from.send("RMSG $G p + back q1 2\r\nhi\r\n")
-	from.want("RMSG $G p + back q1 2\r\nhi\r\n")
-	c.want("MSG p 2 back 2\r\nhi\r\n")
+	from.Send("RS+ $G p q1 1\r\n")
+	from.Sync()
+	c.Send("UNSUB 1\r\n")
+	c.Sync()
+	from.Want("RS- $G p q1\r\n")
+	from.Send("RMSG $G p + back q1 2\r\nhi\r\n")
+	from.Want("RMSG $G p + back q1 2\r\nhi\r\n")
+	c.Want("MSG p 2 back 2\r\nhi\r\n")
 
 	other := joinRoute(t, n, "Y", "RS+ $G p")
-	other.send("RS+ $G p q1 1\r\n")
-	other.sync()
-	from.line() // news of Y
-	from.send("HMSG $G p | q1 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
-	from.sync()
-	other.want("HMSG $G p | q1 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
-	c.want("HMSG p 2 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
+	other.Send("RS+ $G p q1 1\r\n")
+	other.Sync()
+	from.Line() // news of Y
+	from.Send("HMSG $G p | q1 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
+	from.Sync()
+	other.Want("HMSG $G p | q1 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
+	c.Want("HMSG p 2 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
 }
 
 func TestNoRespondersAcrossMesh(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
-	c := dial(t, n, quiet+"SUB in 1\r\nPUB svc in 0\r\n\r\n")
-	p.want("RS+ $G in\r\n")
-	if line := c.line(); !strings.HasPrefix(line, "HMSG in 1 ") {
+	c := dial(t, n, wiretest.ConnectQuiet+"SUB in 1\r\nPUB svc in 0\r\n\r\n")
+	p.Want("RS+ $G in\r\n")
+	if line := c.Line(); !strings.HasPrefix(line, "HMSG in 1 ") {
 		t.Fatalf("got %q", line)
 	}
-	c.read(len("NATS/1.0 503\r\nNats-Subject: svc\r\n\r\n\r\n"))
-	p.send("RS+ $G svc\r\n")
-	p.sync()
-	c.send("PUB svc in 0\r\n\r\n")
-	c.sync()
-	p.want("RMSG $G svc in 0\r\n\r\n")
+	c.Read(len("NATS/1.0 503\r\nNats-Subject: svc\r\n\r\n\r\n"))
+	p.Send("RS+ $G svc\r\n")
+	p.Sync()
+	c.Send("PUB svc in 0\r\n\r\n")
+	c.Sync()
+	p.Want("RMSG $G svc in 0\r\n\r\n")
 }
 
 // TestInterestEndsWithRoute checks that nothing is left of a peer that has gone.
@@ -385,13 +384,13 @@ func TestInterestEndsWithRoute(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
 	c := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
-	c.want("PONG\r\n")
-	c.wantInfo(func(urls []string, _ bool) bool { return len(urls) == 2 && urls[1] == "10.0.0.1:4222" })
-	p.send("RS+ $G p\r\nRS+ $G p q 2\r\n")
-	p.sync()
-	p.nc.Close()
-	eventually(t, "interest has ended", func() bool { return n.accounts.len() == 0 })
-	c.wantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 })
+	c.Want("PONG\r\n")
+	c.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 2 && urls[1] == "10.0.0.1:4222" })
+	p.Send("RS+ $G p\r\nRS+ $G p q 2\r\n")
+	p.Sync()
+	p.Conn.Close()
+	wiretest.Eventually(t, "interest has ended", func() bool { return n.Index("").Subscriptions == 0 })
+	c.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 })
 }
 
 func TestDuplicateRoute(t *testing.T) {
@@ -399,14 +398,14 @@ func TestDuplicateRoute(t *testing.T) {
 	p := joinRoute(t, n, "X")
 	// The peer decides. It would close a second connection, or accept it because the first is dead.
 	second := dialRoute(t, n, aRoute("X"))
-	second.want("PING\r\n")
-	second.nc.Close()
-	p.sync()
+	second.Want("PING\r\n")
+	second.Conn.Close()
+	p.Sync()
 	third := dialRoute(t, n, aRoute("X"))
-	third.want("PING\r\n")
-	third.send("PONG\r\n")
-	third.sync()
-	p.wantEnd("")
+	third.Want("PING\r\n")
+	third.Send("PONG\r\n")
+	third.Sync()
+	p.WantEnd("")
 	if routes := n.Routes(); len(routes) != 1 {
 		t.Errorf("routes: %+v", routes)
 	}
@@ -419,16 +418,16 @@ func TestGoodbyeIsFinal(t *testing.T) {
 	other := joinRoute(t, n, "A")
 	p := joinRoute(t, n, "X")
 	second := dialRoute(t, n, aRoute("X"))
-	second.want("PING\r\n")
-	p.send(`INFO {"server_id":"X","server_name":"X","cluster":"C","shoal":{"proto":3,"leaving":true}}` + "\r\n")
-	p.sync()
-	p.nc.Close()
-	eventually(t, "the route is gone", func() bool { return len(n.Routes()) == 1 })
-	second.send("PONG\r\n")
-	second.wantEnd("")
-	other.send(`INFO {"server_id":"X","server_name":"X","cluster":"C","host":"127.0.0.1","port":1}` + "\r\n")
-	for other.line() != "PONG" { // which follows news of X from when it was there
-		other.send("PING\r\n")
+	second.Want("PING\r\n")
+	p.Send(`INFO {"server_id":"X","server_name":"X","cluster":"C","shoal":{"proto":3,"leaving":true}}` + "\r\n")
+	p.Sync()
+	p.Conn.Close()
+	wiretest.Eventually(t, "the route is gone", func() bool { return len(n.Routes()) == 1 })
+	second.Send("PONG\r\n")
+	second.WantEnd("")
+	other.Send(`INFO {"server_id":"X","server_name":"X","cluster":"C","host":"127.0.0.1","port":1}` + "\r\n")
+	for other.Line() != "PONG" { // which follows news of X from when it was there
+		other.Send("PING\r\n")
 	}
 	for _, p := range n.Peers() {
 		if p.ID == "X" {
@@ -442,28 +441,28 @@ func TestGossip(t *testing.T) {
 	n := startLone(t)
 	a := joinRoute(t, n, "A")
 	b := joinRoute(t, n, "B")
-	info, err := wire.ParseInfo([]byte(strings.TrimPrefix(a.line(), "INFO ")))
+	info, err := wire.ParseInfo([]byte(strings.TrimPrefix(a.Line(), "INFO ")))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if info.ID != "B" || info.GossipMode != gossipStop || info.IP != "nats-route://127.0.0.1:1/" || info.Nonce != "" {
 		t.Errorf("A is told %+v", info)
 	}
-	b.sync() // it is told nothing: A will dial it
+	b.Sync() // it is told nothing: A will dial it
 	// Who was dialled because of gossip says so, and the news ends here.
 	c := dialRoute(t, n, strings.Replace(aRoute("C"), `"server_id"`, `"gossip_mode":1,"server_id"`, 1))
-	c.want("PING\r\n")
-	c.send("PONG\r\n")
-	c.sync()
-	a.sync()
-	b.sync()
+	c.Want("PING\r\n")
+	c.Send("PONG\r\n")
+	c.Sync()
+	a.Sync()
+	b.Sync()
 	// The node dials whom it hears of.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	a.send(fmt.Sprintf(`INFO {"server_id":"D","cluster":"C","ip":"nats-route://%s/","gossip_mode":1}`+"\r\n", l.Addr()))
+	a.Send(fmt.Sprintf(`INFO {"server_id":"D","cluster":"C","ip":"nats-route://%s/","gossip_mode":1}`+"\r\n", l.Addr()))
 	nc, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -475,7 +474,7 @@ func TestGossip(t *testing.T) {
 	buf := make([]byte, 64<<10)
 	var got string
 	for !strings.Contains(got, "PING\r\n") {
-		nc.SetReadDeadline(time.Now().Add(patience))
+		nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 		n, err := nc.Read(buf)
 		if err != nil {
 			t.Fatal(err)
@@ -508,7 +507,7 @@ func TestUnnamedClusterGrows(t *testing.T) {
 	nodes = append(nodes, named)
 	waitForMesh(t, nodes)
 	for _, n := range nodes {
-		eventually(t, "all have the configured name", func() bool {
+		wiretest.Eventually(t, "all have the configured name", func() bool {
 			name, fixed := n.cluster.get()
 			return name == "C" && fixed
 		})
@@ -523,18 +522,18 @@ func TestUnnamedClusterGrows(t *testing.T) {
 // TestReady checks that the first message of a new node's first client reaches subscribers elsewhere.
 func TestReady(t *testing.T) {
 	nodes := startMesh(t, 3)
-	var subs []*peer
+	var subs []*wiretest.Conn
 	for _, n := range nodes {
-		s := dial(t, n, quiet+"SUB first 1\r\n")
-		s.sync()
+		s := dial(t, n, wiretest.ConnectQuiet+"SUB first 1\r\n")
+		s.Sync()
 		subs = append(subs, s)
 	}
 	for i := range 20 {
 		n := startPeer(t, fmt.Sprintf("late%d", i), ClusterOptions{}, nodes[i%3:i%3+1])
-		p := dial(t, n, quiet+"PUB first 2\r\nhi\r\n")
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+"PUB first 2\r\nhi\r\n")
+		p.Sync()
 		for _, s := range subs {
-			s.want(message("first", "1", "hi"))
+			s.Want(wiretest.Msg("first", "1", "hi"))
 		}
 		if err := n.Shutdown(context.Background()); err != nil {
 			t.Fatal(err)
@@ -555,7 +554,7 @@ func TestNotReady(t *testing.T) {
 	if n.Synchronized() {
 		t.Error("the node takes itself for synchronized")
 	}
-	dial(t, n, quiet).sync()
+	dial(t, n, wiretest.ConnectQuiet).Sync()
 }
 
 // TestLameDuck checks who is told what when a node goes.
@@ -564,25 +563,25 @@ func TestLameDuck(t *testing.T) {
 		setLameDuck(n, 2*time.Second, 2*time.Second)
 	})
 	c := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nSUB p q 1\r\nSUB p lone 3\r\nSUB p 2\r\nPING\r\n")
-	c.want("PONG\r\n")
-	c.wantInfo(func([]string, bool) bool { return true })
+	c.Want("PONG\r\n")
+	c.WantInfo(func([]string, bool) bool { return true })
 	p := joinRoute(t, n, "X", "RS+ $G p q 1", "RS+ $G p lone 1", "RS+ $G p")
-	p.send("RS+ $G p q 1\r\n")
-	p.sync()
-	c.wantInfo(func(urls []string, _ bool) bool { return len(urls) == 2 })
+	p.Send("RS+ $G p q 1\r\n")
+	p.Sync()
+	c.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 2 })
 	ended := make(chan error)
 	go func() { ended <- n.LameDuck(context.Background()) }()
-	p.want("RS- $G p q\r\n") // there is another member, but not of the other group
-	p.wantInfo(func(_ []string, lame bool) bool { return lame })
-	c.wantInfo(func(urls []string, lame bool) bool {
+	p.Want("RS- $G p q\r\n") // there is another member, but not of the other group
+	p.WantInfo(func(_ []string, lame bool) bool { return lame })
+	c.WantInfo(func(urls []string, lame bool) bool {
 		return lame && len(urls) == 1 && urls[0] == "10.0.0.1:4222"
 	})
-	p.send("RMSG $G p 2\r\nhi\r\n") // the route still works
-	c.want(message("p", "2", "hi"))
-	p.send("RS- $G p q\r\n") // now there is none elsewhere
-	p.want("RS+ $G p q 1\r\n")
-	c.wantEnd("")
-	p.nc.Close() // nobody waits for it then
+	p.Send("RMSG $G p 2\r\nhi\r\n") // the route still works
+	c.Want(wiretest.Msg("p", "2", "hi"))
+	p.Send("RS- $G p q\r\n") // now there is none elsewhere
+	p.Want("RS+ $G p q 1\r\n")
+	c.WantEnd("")
+	p.Conn.Close() // nobody waits for it then
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
@@ -596,12 +595,12 @@ func TestLameDuckWithoutClients(t *testing.T) {
 	n := startPeer(t, "n", ClusterOptions{}, nil, func(n *Node) {
 		setLameDuck(n, 2*time.Hour, time.Hour)
 	})
-	c := dial(t, n, quiet)
-	c.sync()
+	c := dial(t, n, wiretest.ConnectQuiet)
+	c.Sync()
 	ended := make(chan error)
 	go func() { ended <- n.LameDuck(context.Background()) }()
-	eventually(t, "the node is a lame duck", n.state.isLame)
-	c.nc.Close()
+	wiretest.Eventually(t, "the node is a lame duck", n.state.isLame)
+	c.Conn.Close()
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
@@ -613,14 +612,14 @@ func TestNothingPublishedIsLost(t *testing.T) {
 	const count = 100_000 // more than is carried out in the time that a silent client is waited for
 	for range 2 {
 		nodes := startMembers(t, 2) // the peer hears the goodbye before the last message
-		s := dial(t, nodes[0], quiet+"SUB p 1\r\n")
-		s.sync()
-		dial(t, nodes[1], quiet+"SUB noise 1\r\n").sync()
+		s := dial(t, nodes[0], wiretest.ConnectQuiet+"SUB p 1\r\n")
+		s.Sync()
+		dial(t, nodes[1], wiretest.ConnectQuiet+"SUB noise 1\r\n").Sync()
 		waitForInterest(t, nodes[0], 1)
 		waitForInterest(t, nodes[1], 1)
 		var noisy sync.WaitGroup
 		stop := make(chan struct{})
-		noise := dial(t, nodes[0], quiet)
+		noise := dial(t, nodes[0], wiretest.ConnectQuiet)
 		noisy.Go(func() {
 			text := strings.Repeat("PUB noise 100\r\n"+strings.Repeat("x", 100)+"\r\n", 100)
 			for {
@@ -628,19 +627,19 @@ func TestNothingPublishedIsLost(t *testing.T) {
 				case <-stop:
 					return
 				default:
-					noise.send(text)
+					noise.Send(text)
 				}
 			}
 		})
-		p := dial(t, nodes[1], quiet)
-		p.send(strings.Repeat("PUB p 2\r\nhi\r\n", count))
+		p := dial(t, nodes[1], wiretest.ConnectQuiet)
+		p.Send(strings.Repeat("PUB p 2\r\nhi\r\n", count))
 		if err := nodes[1].Shutdown(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 		for range count {
-			s.want(message("p", "1", "hi"))
+			s.Want(wiretest.Msg("p", "1", "hi"))
 		}
-		s.sync()
+		s.Sync()
 		close(stop)
 		noisy.Wait()
 	}
@@ -650,27 +649,27 @@ func TestNothingPublishedIsLost(t *testing.T) {
 func TestAPeerThatIsBusyLosesNothing(t *testing.T) {
 	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil)
 	p := joinRoute(t, n, "X")
-	p.send("RS+ $G p\r\n")
-	p.sync()
+	p.Send("RS+ $G p\r\n")
+	p.Sync()
 	const count, size = 20, 100_000
-	c := dial(t, n, quiet)
-	c.send(strings.Repeat(fmt.Sprintf("PUB p %d\r\n%s\r\n", size, strings.Repeat("x", size)), count))
-	c.sync()
+	c := dial(t, n, wiretest.ConnectQuiet)
+	c.Send(strings.Repeat(fmt.Sprintf("PUB p %d\r\n%s\r\n", size, strings.Repeat("x", size)), count))
+	c.Sync()
 	ended := make(chan error)
 	go func() { ended <- n.Shutdown(context.Background()) }()
-	c.wantEnd("")
+	c.WantEnd("")
 	for range 100 { // the route is not read any more for most of that time
-		if _, err := io.WriteString(p.nc, "RS+ $G q\r\nRS- $G q\r\n"); err != nil {
+		if _, err := io.WriteString(p.Conn, "RS+ $G q\r\nRS- $G q\r\n"); err != nil {
 			break
 		}
 		time.Sleep(3 * time.Millisecond)
 	}
-	p.nc.SetReadDeadline(time.Now().Add(patience))
-	got, err := io.ReadAll(p.r)
+	p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
+	got, err := io.ReadAll(p.Reader)
 	if n := strings.Count(string(got), "RMSG $G p "); n != count || err != nil {
 		t.Errorf("%d of %d messages came (%v)", n, count, err)
 	}
-	p.nc.Close()
+	p.Conn.Close()
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"log/slog"
 	"reflect"
 
 	"shoal/node/auth"
@@ -59,23 +58,7 @@ func (p *RoutePermissions) Announced() (imports, exports *wire.SubjectPermission
 
 // permitRoutes has the node and its peers tell each other what the permissions say from now on.
 func (n *Node) permitRoutes(p *RoutePermissions) {
-	rules := p.rules()
-	changing := &n.accounts.changing
-	changing.Lock()
-	n.routeRules.Store(rules)
-	for _, r := range n.routes.everyone() {
-		for _, s := range r.subs.all() {
-			switch {
-			case rules == nil || rules.MaySubscribe(s.subject, ""):
-				s.filterBy(rules)
-				s.invalidate()
-			case r.subs.remove(s):
-				s.takeOut()
-			}
-		}
-	}
-	changing.Unlock()
-	n.interest.restrict(n.engine, rules)
+	n.broker.RestrictRoutes(p.rules())
 	// Whoever learns that it gets more has to repeat what was ignored before.
 	for _, r := range n.routes.registered() {
 		r.SendLine(n.routeInfo(r).Append(nil))
@@ -93,21 +76,6 @@ func (r *route) permitted(info *wire.ServerInfo) {
 	}
 	p := RoutePermissions{Export: auth.SubjectRules{Allow: was.Export.Allow, Deny: was.Export.Deny}}
 	if rules := p.rules(); rules != nil { // otherwise it has had everything
-		r.node.interest.repeat(r, rules)
+		r.Resend(rules)
 	}
-}
-
-// exports reports whether the other side may have what it is interested in.
-func (r *route) exports(rules *auth.Rules, subject string) bool {
-	if rules == nil || rules.MaySubscribe(subject, "") {
-		return true
-	}
-	r.log(slog.LevelDebug, "Ignored interest of the peer, which the permissions do not export", slog.String("subject", subject))
-	return false
-}
-
-// keeps reports whether a peer must not get messages on a subject although its interest matches it.
-func (s *subscription) keeps(subject []byte) bool {
-	x := s.special.Load()
-	return x != nil && x.filter.Denies(string(subject))
 }

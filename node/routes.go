@@ -17,7 +17,6 @@ type routes struct {
 	all    map[*route]struct{}
 	links  map[string]*link  // with registered connections, by ID of the peer
 	closed *transport.Ending // why there are no more
-	gone   past              // of connections that have ended
 }
 
 func (t *routes) init() {
@@ -79,12 +78,9 @@ func (t *routes) unregister(r *route) (last bool) {
 func (t *routes) remove(r *route) {
 	t.mu.Lock()
 	delete(t.all, r)
-	t.gone.count(&r.conn)
 	stops := t.closed != nil
 	t.mu.Unlock()
 	n := r.node
-	n.interest.leave(r)
-	n.clients.left.Add(1) // for caches that know the connection
 	if t.unregister(r) {
 		n.targets.disconnected(r.peer().ID, time.Now(), r.attempt != nil, r.leaving.Load())
 		n.peerLog.disconnected(r.peer().ID, time.Now())
@@ -92,9 +88,6 @@ func (t *routes) remove(r *route) {
 			n.members.lost(r.peer().ID)
 		}
 		n.urls.changed()
-	}
-	if n.sendsAway() {
-		n.interest.withdrawQueues(n.engine, n.hasMembersElsewhere)
 	}
 	if r.attempt != nil && !r.registered.Load() {
 		if r.attempt.pooled {
@@ -175,7 +168,7 @@ func (t *routes) synchronized() bool {
 			if !r.synced.Load() {
 				return false
 			}
-			carried = carried || r.carries(GlobalAccount)
+			carried = carried || r.Scope().Includes(GlobalAccount)
 		}
 		if !carried {
 			return false
@@ -186,17 +179,6 @@ func (t *routes) synchronized() bool {
 
 func sortByAge(list []*route) {
 	slices.SortFunc(list, func(a, b *route) int { return cmp.Compare(a.ID, b.ID) })
-}
-
-// total returns what all connections, also those that have ended, have sent and received.
-func (t *routes) total() past {
-	t.mu.Lock()
-	sum, all := t.gone, slices.Collect(maps.Keys(t.all))
-	t.mu.Unlock()
-	for _, r := range all {
-		sum.count(&r.conn)
-	}
-	return sum
 }
 
 // everyone returns all connections, also those without a registered peer.
@@ -311,7 +293,7 @@ func (n *Node) RoutesWithInterest() []RouteInfo {
 	infos := make([]RouteInfo, len(list))
 	for i, r := range list {
 		infos[i] = r.describe()
-		infos[i].Subscribed = r.subscribed()
+		infos[i].Subscribed = r.Subscriptions()
 	}
 	return infos
 }
@@ -327,7 +309,7 @@ func (n *Node) Routes() []RouteInfo {
 }
 
 func (r *route) describe() RouteInfo {
-	t := r.traffic()
+	s := r.State()
 	peer := r.peer()
 	ip, port := r.address()
 	info := RouteInfo{
@@ -342,19 +324,19 @@ func (r *route) describe() RouteInfo {
 		Port:          port,
 		Start:         r.Start,
 		Silent:        earlier(r.node.peerLog.silentSince(peer.ID), r.node.members.missing.from(peer.ID, r.node.id)),
-		RTT:           r.liveness.roundTrip(),
-		Pending:       r.State().Pending,
-		InMsgs:        t.inMsgs,
-		InBytes:       t.inBytes,
-		OutMsgs:       t.outMsgs,
-		OutBytes:      t.outBytes,
-		Subscriptions: r.subs.len(),
-		Account:       r.carriage.account,
+		RTT:           s.RTT,
+		Pending:       s.Pending,
+		InMsgs:        s.InMsgs,
+		InBytes:       s.InBytes,
+		OutMsgs:       s.OutMsgs,
+		OutBytes:      s.OutBytes,
+		Subscriptions: s.NumSubscriptions,
+		Account:       r.Scope().Account,
 		Compression:   r.compression,
 		Import:        peer.Import,
 		Export:        peer.Export,
 		Synchronized:  r.synced.Load(),
-		LastActivity:  time.Unix(0, r.lastIn.Load()),
+		LastActivity:  time.Unix(0, s.LastActive),
 	}
 	if tellsAge(peer) {
 		info.Boot = time.UnixMilli(peer.Shoal.Started)

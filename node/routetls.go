@@ -146,8 +146,8 @@ func (o *ClusterOptions) hostNames() []string {
 
 // binding returns what is the same on both sides of an encrypted connection, and nowhere else. It is empty
 // if the connection is not encrypted.
-func (c *conn) binding() (string, error) {
-	state := c.TLS()
+func (r *route) binding() (string, error) {
+	state := r.TLS()
 	if state == nil {
 		return "", nil
 	}

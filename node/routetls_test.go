@@ -14,6 +14,7 @@ import (
 	"shoal/membership"
 	"shoal/node/certs"
 	"shoal/node/certs/certtest"
+	"shoal/wire/wiretest"
 )
 
 // mutual returns the options of a cluster whose nodes have that certificate.
@@ -75,7 +76,7 @@ func TestGossipTLS(t *testing.T) {
 	waitForMesh(t, nodes)
 	wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
 	for _, n := range nodes {
-		eventually(t, n.Name()+" sees three members", func() bool { return len(n.Members()) == 3 })
+		wiretest.Eventually(t, n.Name()+" sees three members", func() bool { return len(n.Members()) == 3 })
 	}
 }
 
@@ -109,7 +110,7 @@ func TestRouteTLSRefused(t *testing.T) {
 				Host: "127.0.0.1", Port: RandomPort, NoGossip: true, TLS: test.dials,
 				Routes: []*url.URL{routeURL(accepts)}, ReadyTimeout: 1,
 			}})
-			eventually(t, "the log says "+test.reason, func() bool { return strings.Contains(log.String(), test.reason) })
+			wiretest.Eventually(t, "the log says "+test.reason, func() bool { return strings.Contains(log.String(), test.reason) })
 			if len(d.Routes()) > 0 || len(accepts.Routes()) > 0 {
 				t.Error("there is a route")
 			}
@@ -211,20 +212,20 @@ func TestRouteCertificates(t *testing.T) {
 			accepts.targets.learn(time.Now(), dials.ID(), dials.ClusterAddr().String(), gossipDefault, false)
 			accepts.wakeDialer()
 			if !test.join {
-				eventually(t, "the log says why it is no peer", func() bool { return strings.Contains(log.String(), "would be refused here") })
+				wiretest.Eventually(t, "the log says why it is no peer", func() bool { return strings.Contains(log.String(), "would be refused here") })
 			}
 			dials.targets.configure(routeURL(accepts))
 			dials.wakeDialer()
 			if test.join {
-				eventually(t, "there is a route", func() bool { return len(accepts.Routes()) == 1 && len(dials.Routes()) == 1 })
+				wiretest.Eventually(t, "there is a route", func() bool { return len(accepts.Routes()) == 1 && len(dials.Routes()) == 1 })
 				return
 			}
-			eventually(t, "the log says why not", func() bool { return strings.Contains(log.String(), "its certificate neither names the user") })
+			wiretest.Eventually(t, "the log says why not", func() bool { return strings.Contains(log.String(), "its certificate neither names the user") })
 			if len(accepts.Routes()) > 0 {
 				t.Error("there is a route")
 			}
 			// It may have taken the connection for a route until it was told.
-			eventually(t, "the other side has no route either", func() bool { return len(dials.Routes()) == 0 })
+			wiretest.Eventually(t, "the other side has no route either", func() bool { return len(dials.Routes()) == 0 })
 		})
 	}
 	for want, cluster := range map[string]ClusterOptions{

@@ -12,21 +12,22 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/wire/wiretest"
 )
 
 // publishUntil publishes messages of a size to a subject, waiting for each to be carried out, until
 // done.
-func publishUntil(t *testing.T, p *peer, subject string, size int, done func() bool) (messages int) {
+func publishUntil(t *testing.T, p *wiretest.Conn, subject string, size int, done func() bool) (messages int) {
 	t.Helper()
 	payload := strings.Repeat("x", size)
-	line := message("", "", payload)
+	line := wiretest.Msg("", "", payload)
 	line = "PUB " + subject + line[len("MSG  "):]
-	for deadline := time.Now().Add(patience); !done(); messages++ {
+	for deadline := time.Now().Add(wiretest.Timeout); !done(); messages++ {
 		if time.Now().After(deadline) {
 			t.Fatal("not reached while publishing")
 		}
-		p.send(line)
-		p.sync()
+		p.Send(line)
+		p.Sync()
 	}
 	return messages
 }
@@ -34,18 +35,18 @@ func publishUntil(t *testing.T, p *peer, subject string, size int, done func() b
 func TestSlowConsumerIsCut(t *testing.T) {
 	const size = 256 << 10
 	n := startNode(t, Options{MaxPending: 4 << 20})
-	slow := dial(t, n, quiet+"SUB s 1\r\n")
-	slow.sync()
-	fast := dial(t, n, quiet+"SUB s 1\r\n")
-	fast.sync()
+	slow := dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n")
+	slow.Sync()
+	fast := dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n")
+	fast.Sync()
 	received := make(chan int64, 1)
 	go func() {
-		got, _ := io.Copy(io.Discard, fast.nc)
+		got, _ := io.Copy(io.Discard, fast.Conn)
 		received <- got
 	}()
-	p := dial(t, n, quiet)
+	p := dial(t, n, wiretest.ConnectQuiet)
 	messages := publishUntil(t, p, "s", size, func() bool { return n.Stats().SlowConsumers > 0 })
-	eventually(t, "the slow consumer is gone", func() bool { return n.Stats().Connections == 2 })
+	wiretest.Eventually(t, "the slow consumer is gone", func() bool { return n.Stats().Connections == 2 })
 	if got := n.Stats().SlowConsumers; got != 1 {
 		t.Errorf("%d slow consumers, want 1", got)
 	}
@@ -54,16 +55,16 @@ func TestSlowConsumerIsCut(t *testing.T) {
 		t.Errorf("what had waited for it is not remembered: %+v", gone)
 	}
 	// Nobody tells a slow consumer why: it sees what the kernel still holds, and then the end.
-	rest, _ := io.ReadAll(slow.r)
+	rest, _ := io.ReadAll(slow.Reader)
 	if bytes.Contains(rest[max(0, len(rest)-100):], []byte("-ERR")) {
 		t.Error("the slow consumer was sent an error")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), wiretest.Timeout)
 	defer cancel()
 	if err := n.Shutdown(ctx); err != nil {
 		t.Fatal(err)
 	}
-	want := int64(messages * len(message("s", "1", strings.Repeat("x", size))))
+	want := int64(messages * len(wiretest.Msg("s", "1", strings.Repeat("x", size))))
 	if got := <-received; got != want {
 		t.Errorf("the fast consumer received %d bytes, want %d", got, want)
 	}
@@ -71,10 +72,10 @@ func TestSlowConsumerIsCut(t *testing.T) {
 
 func TestWriteDeadline(t *testing.T) {
 	n := startNode(t, Options{WriteDeadline: 50 * time.Millisecond})
-	dial(t, n, quiet+"SUB s 1\r\n").sync()
-	p := dial(t, n, quiet)
+	dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n").Sync()
+	p := dial(t, n, wiretest.ConnectQuiet)
 	publishUntil(t, p, "s", 512<<10, func() bool { return n.Stats().SlowConsumers > 0 })
-	eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
+	wiretest.Eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
 }
 
 // TestLargeMessageOnASlowPath has a peer take a message in small steps. None of them needs long, but all together need more
@@ -84,17 +85,17 @@ func TestLargeMessageOnASlowPath(t *testing.T) {
 	n := startPeer(t, "n", ClusterOptions{Name: "C", WriteDeadline: 2 * time.Second}, nil)
 	reload(t, n, func(o *Options) { o.MaxPending, o.MaxPayload = 2*size, size })
 	p := joinRoute(t, n, "X")
-	p.send("RS+ $G s\r\n")
+	p.Send("RS+ $G s\r\n")
 	waitForInterest(t, n, 1)
-	dial(t, n, quiet+fmt.Sprintf("PUB s %d\r\n%s\r\n", size, strings.Repeat("x", size)))
-	p.want(fmt.Sprintf("RMSG $G s %d\r\n", size))
+	dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("PUB s %d\r\n%s\r\n", size, strings.Repeat("x", size)))
+	p.Want(fmt.Sprintf("RMSG $G s %d\r\n", size))
 	step := time.NewTicker(100 * time.Millisecond)
 	defer step.Stop()
 	for range size >> 20 {
-		p.read(1 << 20)
+		p.Read(1 << 20)
 		<-step.C
 	}
-	p.want("\r\n")
+	p.Want("\r\n")
 }
 
 // TestManyClientsCrowdARoute has more wait for a peer than may wait for a client, which many clients that
@@ -104,16 +105,16 @@ func TestManyClientsCrowdARoute(t *testing.T) {
 	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil)
 	reload(t, n, func(o *Options) { o.MaxPending = 2 << 20; o.MaxPayload = 1 << 20 })
 	p := joinRoute(t, n, "X")
-	p.send("RS+ $G s\r\n")
+	p.Send("RS+ $G s\r\n")
 	waitForInterest(t, n, 1)
 	payload := strings.Repeat("x", size)
 	for range clients {
-		dial(t, n, quiet+fmt.Sprintf("PUB s %d\r\n%s\r\n", size, payload))
+		dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("PUB s %d\r\n%s\r\n", size, payload))
 	}
-	eventually(t, "all was received", func() bool { return n.Stats().InMsgs == clients })
+	wiretest.Eventually(t, "all was received", func() bool { return n.Stats().InMsgs == clients })
 	want := fmt.Sprintf("RMSG $G s %d\r\n%s\r\n", size, payload)
 	for range clients {
-		p.want(want)
+		p.Want(want)
 	}
 	if got := n.Stats().SlowRoutes; got != 0 {
 		t.Errorf("%d routes were cut", got)
@@ -123,14 +124,10 @@ func TestManyClientsCrowdARoute(t *testing.T) {
 // A peer has a deadline of its own.
 func TestRouteWriteDeadline(t *testing.T) {
 	n := startPeer(t, "n", ClusterOptions{Name: "C", WriteDeadline: 50 * time.Millisecond}, nil)
-	joinRoute(t, n, "X").send("RS+ $G s\r\n")
+	joinRoute(t, n, "X").Send("RS+ $G s\r\n")
 	waitForInterest(t, n, 1)
-	p := dial(t, n, quiet)
+	p := dial(t, n, wiretest.ConnectQuiet)
 	publishUntil(t, p, "s", 512<<10, func() bool { return n.Stats().SlowRoutes > 0 })
-	reload(t, n, func(o *Options) { o.Cluster.WriteDeadline = 0 })
-	if d := n.limits.route.Load().WriteDeadline; d != DefaultWriteDeadline {
-		t.Errorf("without one of its own it has %v", d)
-	}
 }
 
 func TestPendingBudget(t *testing.T) {
@@ -143,9 +140,9 @@ func testPendingBudget(t *testing.T, sid int) {
 	const consumers, budget = 10, 16 << 20
 	n := startTuned(t, Options{PendingBudget: budget}, tuning{wideFanOut: consumers})
 	for i := range consumers {
-		dial(t, n, quiet+fmt.Sprintf("SUB s %d\r\n", 10+i*sid)).sync()
+		dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("SUB s %d\r\n", 10+i*sid)).Sync()
 	}
-	p := dial(t, n, quiet)
+	p := dial(t, n, wiretest.ConnectQuiet)
 	var most int64
 	publishUntil(t, p, "s", 512<<10, func() bool {
 		s := n.Stats()
@@ -156,7 +153,7 @@ func testPendingBudget(t *testing.T, sid int) {
 	if most > budget+consumers*(1<<20) {
 		t.Errorf("%d bytes were waiting, the budget is %d", most, budget)
 	}
-	eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
+	wiretest.Eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
 }
 
 // TestPendingBudgetOfAccounts has many clients of one account fill the budget. None of another one is closed,
@@ -167,13 +164,13 @@ func TestPendingBudgetOfAccounts(t *testing.T) {
 		Accounts:      []AccountOptions{{Name: "X"}, {Name: "Y"}},
 		Authenticator: users(t, auth.User{Name: "x", Account: "X"}, auth.User{Name: "y", Account: "Y"}),
 	})
-	subscribe := func(user, subject string) *peer {
+	subscribe := func(user, subject string) *wiretest.Conn {
 		nc, err := n.InProcessConn() // has no buffer
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := newPeer(t, nc, login(user, "p")+"SUB "+subject+" 1\r\n")
-		p.sync()
+		p := wiretest.Open(t, nc, login(user, "p")+"SUB "+subject+" 1\r\n")
+		p.Sync()
 		return p
 	}
 	x, y := dial(t, n, login("x", "p")), dial(t, n, login("y", "p"))
@@ -189,11 +186,11 @@ func TestPendingBudgetOfAccounts(t *testing.T) {
 	if sent <= each {
 		t.Errorf("only %d messages were waiting", sent)
 	}
-	want := message("s", "1", strings.Repeat("x", size))
+	want := wiretest.Msg("s", "1", strings.Repeat("x", size))
 	for range sent {
-		slow.want(want)
+		slow.Want(want)
 	}
-	slow.sync()
+	slow.Sync()
 	for _, a := range n.Accounts() {
 		if a.Name == "Y" && a.SlowConsumers > 0 {
 			t.Errorf("%d slow consumers of the other account", a.SlowConsumers)
@@ -209,21 +206,21 @@ func TestMessageLargerThanPendingBudget(t *testing.T) {
 		t.Run(fmt.Sprint("sids differ by ", differ), func(t *testing.T) {
 			n := startTuned(t, Options{PendingBudget: budget, MaxPayload: size}, tuning{wideFanOut: consumers + differ})
 			for i := range consumers {
-				dial(t, n, quiet+fmt.Sprintf("SUB s %d\r\n", 10+i*differ)).sync()
+				dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("SUB s %d\r\n", 10+i*differ)).Sync()
 			}
-			p := dial(t, n, quiet)
-			p.send(fmt.Sprintf("PUB s %d\r\n%s\r\n", size, strings.Repeat("x", size)))
+			p := dial(t, n, wiretest.ConnectQuiet)
+			p.Send(fmt.Sprintf("PUB s %d\r\n%s\r\n", size, strings.Repeat("x", size)))
 			var most int64
-			eventually(t, "all are cut", func() bool {
+			wiretest.Eventually(t, "all are cut", func() bool {
 				s := n.Stats()
 				most = max(most, s.PendingBytes)
 				return s.SlowConsumers == consumers
 			})
-			p.sync()
+			p.Sync()
 			if most > budget+2*size {
 				t.Errorf("%d bytes were waiting", most)
 			}
-			eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
+			wiretest.Eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
 		})
 	}
 }
@@ -238,38 +235,38 @@ func TestFullSocketsGetTheirOwnIDs(t *testing.T) {
 
 func testFullSockets(t *testing.T, usualFanOut, receivers, messages, size int) {
 	n := startTuned(t, Options{}, tuning{wideFanOut: usualFanOut})
-	var peers []*peer
+	var peers []*wiretest.Conn
 	for i := range receivers {
-		p := dial(t, n, quiet+fmt.Sprintf("SUB s %d\r\nSUB s.> %d\r\nSUB * %d\r\n", 1+i, 10+i, 20+i))
-		p.sync()
+		p := dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("SUB s %d\r\nSUB s.> %d\r\nSUB * %d\r\n", 1+i, 10+i, 20+i))
+		p.Sync()
 		peers = append(peers, p)
 	}
-	p := dial(t, n, quiet)
+	p := dial(t, n, wiretest.ConnectQuiet)
 	payload := strings.Repeat("x", size)
 	for i := range messages {
 		subject := []string{"s", "s.a"}[i%2]
-		p.send(fmt.Sprintf("PUB %s %d\r\n%06d%s\r\n", subject, 6+size, i, payload))
+		p.Send(fmt.Sprintf("PUB %s %d\r\n%06d%s\r\n", subject, 6+size, i, payload))
 	}
-	p.sync()
+	p.Sync()
 	for k, p := range peers {
-		p.send("PING\r\n")
+		p.Send("PING\r\n")
 		for i := range messages {
 			if i%2 == 1 {
-				p.want(message("s.a", fmt.Sprint(10+k), fmt.Sprintf("%06d%s", i, payload)))
+				p.Want(wiretest.Msg("s.a", fmt.Sprint(10+k), fmt.Sprintf("%06d%s", i, payload)))
 				continue
 			}
 			want := []string{fmt.Sprint(1 + k), fmt.Sprint(20 + k)}
 			for range 2 {
-				sid := strings.Fields(p.line())[2]
+				sid := strings.Fields(p.Line())[2]
 				at := slices.Index(want, sid)
 				if at < 0 {
 					t.Fatalf("receiver %d: message %d for %q, want %q", k, i, sid, want)
 				}
 				want = slices.Delete(want, at, at+1)
-				p.want(fmt.Sprintf("%06d%s\r\n", i, payload))
+				p.Want(fmt.Sprintf("%06d%s\r\n", i, payload))
 			}
 		}
-		p.want("PONG\r\n")
+		p.Want("PONG\r\n")
 	}
 }
 
@@ -288,14 +285,14 @@ func testFastProducer(t *testing.T, opts Options, consumers int) {
 	done := make(chan error, consumers)
 	for i := range consumers {
 		subject := fmt.Sprint("s", i)
-		slow := dial(t, n, quiet+"SUB "+subject+" 1\r\n")
-		slow.sync()
-		want := int64(messages * len(message(subject, "1", strings.Repeat("x", size))))
+		slow := dial(t, n, wiretest.ConnectQuiet+"SUB "+subject+" 1\r\n")
+		slow.Sync()
+		want := int64(messages * len(wiretest.Msg(subject, "1", strings.Repeat("x", size))))
 		go func() {
 			began := time.Now()
 			buf := make([]byte, size)
 			for got := int64(0); got < want; {
-				k, err := slow.r.Read(buf)
+				k, err := slow.Reader.Read(buf)
 				if err != nil {
 					done <- err
 					return
@@ -309,10 +306,10 @@ func testFastProducer(t *testing.T, opts Options, consumers int) {
 	}
 	var publishers sync.WaitGroup
 	for i := range consumers {
-		p := dial(t, n, quiet)
+		p := dial(t, n, wiretest.ConnectQuiet)
 		publishers.Go(func() {
 			for range messages {
-				p.send(fmt.Sprintf("PUB s%d %d\r\n%s\r\n", i, size, strings.Repeat("x", size)))
+				p.Send(fmt.Sprintf("PUB s%d %d\r\n%s\r\n", i, size, strings.Repeat("x", size)))
 			}
 		})
 	}
@@ -331,7 +328,7 @@ func TestFloodDoesNotStarveOthers(t *testing.T) {
 	ended := make(chan struct{})
 	const floods = 4
 	for range floods {
-		p := dial(t, n, quiet)
+		p := dial(t, n, wiretest.ConnectQuiet)
 		go func() {
 			defer func() { ended <- struct{}{} }()
 			batch := []byte(strings.Repeat("PUB flood 16\r\n0123456789abcdef\r\n", 2000))
@@ -340,8 +337,8 @@ func TestFloodDoesNotStarveOthers(t *testing.T) {
 				case <-stop:
 					return
 				default:
-					p.nc.SetWriteDeadline(time.Now().Add(patience))
-					if _, err := p.nc.Write(batch); err != nil {
+					p.Conn.SetWriteDeadline(time.Now().Add(wiretest.Timeout))
+					if _, err := p.Conn.Write(batch); err != nil {
 						t.Error(err)
 						return
 					}
@@ -349,10 +346,10 @@ func TestFloodDoesNotStarveOthers(t *testing.T) {
 			}
 		}()
 	}
-	p := dial(t, n, quiet+"SUB echo 1\r\n")
+	p := dial(t, n, wiretest.ConnectQuiet+"SUB echo 1\r\n")
 	for range 100 {
-		p.send("PUB echo 2\r\nhi\r\n")
-		p.want(message("echo", "1", "hi"))
+		p.Send("PUB echo 2\r\nhi\r\n")
+		p.Want(wiretest.Msg("echo", "1", "hi"))
 	}
 	close(stop)
 	for range floods {
@@ -364,18 +361,18 @@ func TestFloodDoesNotStarveOthers(t *testing.T) {
 // its PING answered all the same.
 func TestDroppingSparesProtocolLines(t *testing.T) {
 	n := startNode(t, Options{MaxPending: 2 << 20, NoFastProducerStall: true})
-	slow := dial(t, n, quiet+"SUB s 1\r\nSUB own 2\r\n")
-	slow.sync()
-	p := dial(t, n, quiet)
+	slow := dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\nSUB own 2\r\n")
+	slow.Sync()
+	p := dial(t, n, wiretest.ConnectQuiet)
 	before := uint64(0)
 	publishUntil(t, p, "s", 64<<10, func() bool {
 		dropped := n.Stats().OutMsgs == before // the last one was not accepted
 		before = n.Stats().OutMsgs
 		return before > 0 && dropped
 	})
-	slow.send("PUB own 1\r\n!\r\nPING\r\n")
+	slow.Send("PUB own 1\r\n!\r\nPING\r\n")
 	for line := ""; line != "PONG"; {
-		line = slow.line()
+		line = slow.Line()
 	}
 	if got := n.Stats().SlowConsumers; got != 0 {
 		t.Errorf("%d slow consumers were cut", got)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"shoal/wire/wiretest"
 )
 
 // slowLog is a handler of a log that waits for the receipt of a message to "slow" to be written.
@@ -42,21 +44,21 @@ func TestASlowReaderIsNoStaleClient(t *testing.T) {
 			if secure {
 				nc = tls.Client(nc, pki.client(""))
 			}
-			p := &peer{t: t, nc: nc, r: bufio.NewReader(nc)}
-			p.send(quiet)
-			p.sync()
+			p := &wiretest.Conn{T: t, Conn: nc, Reader: bufio.NewReader(nc)}
+			p.Send(wiretest.ConnectQuiet)
+			p.Sync()
 			c := n.clients.all()[0]
-			p.send("PUB slow 0\r\n\r\n")
+			p.Send("PUB slow 0\r\n\r\n")
 			<-l.begun
 			for i := range 5 { // as often as the alarm rings while the reader is busy
 				c.checkPing(time.Now().Add(time.Duration(i+1) * time.Hour))
 			}
 			for range n.options().MaxPingsOut {
-				p.want("PING\r\n")
-				p.send("PONG\r\n")
+				p.Want("PING\r\n")
+				p.Send("PONG\r\n")
 			}
 			close(l.goOn)
-			p.sync()
+			p.Sync()
 			if got := n.Stats().StaleConnections; got != 0 {
 				t.Errorf("%d clients are stale", got)
 			}
@@ -69,17 +71,18 @@ func TestASlowReaderIsNoStaleClient(t *testing.T) {
 func TestAPartOfAMessageShowsLife(t *testing.T) {
 	const parts = 6
 	n := startNode(t, Options{PingInterval: time.Hour})
-	p := dial(t, n, quiet)
-	p.sync()
+	p := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\n")
+	p.Sync()
 	c := n.clients.all()[0]
-	p.send(fmt.Sprintf("SUB a 1\r\nPUB a %d\r\n", parts))
+	p.Send(fmt.Sprintf("PUB a %d\r\n", parts))
 	for range parts {
 		before := c.State().LastInput
-		p.send("x")
-		eventually(t, "it has come", func() bool { return c.State().LastInput != before })
-		c.lastIn.Store(0) // no operation has come for long
-		c.checkPing(time.Now())
+		p.Send("x")
+		wiretest.Eventually(t, "it has come", func() bool { return c.State().LastInput != before })
+		// No operation has come within the interval, but bytes have.
+		now := time.Now()
+		c.CheckPing(now, now.Sub(time.Unix(0, c.State().LastActive)), n.options().MaxPingsOut)
 	}
-	p.send("\r\n")
-	p.want("PING\r\nPING\r\n" + message("a", "1", strings.Repeat("x", parts)))
+	p.Send("\r\n")
+	p.Want("PING\r\nPING\r\n" + wiretest.Msg("a", "1", strings.Repeat("x", parts)))
 }

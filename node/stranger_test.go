@@ -11,6 +11,7 @@ import (
 
 	"shoal/membership"
 	"shoal/wire"
+	"shoal/wire/wiretest"
 )
 
 // What somebody can do who reaches the cluster port, but has no secret of the cluster.
@@ -24,7 +25,7 @@ func TestRelay(t *testing.T) {
 	for _, n := range [][2]*Node{{a, b}, {b, a}} { // one of the two is the judge
 		between := newTap(t, n[1].ClusterAddr().String())
 		n[0].targets.propose(time.Now(), n[1].ID(), between.addr, time.Now())
-		eventually(t, "the attempt has failed", func() bool {
+		wiretest.Eventually(t, "the attempt has failed", func() bool {
 			for _, p := range n[0].Peers() {
 				if p.Addr == between.addr && p.Attempts > 0 {
 					return true
@@ -57,7 +58,7 @@ func TestStrangerNamesNothing(t *testing.T) {
 		n.routes.everyone()[0].checkHandshake(time.Time{}) // its time is up
 		return ""
 	})
-	eventually(t, "the connection is gone", func() bool { return len(n.routes.everyone()) == 0 })
+	wiretest.Eventually(t, "the connection is gone", func() bool { return len(n.routes.everyone()) == 0 })
 	if now, _ := n.cluster.get(); now != name {
 		t.Errorf("the cluster was %q and is called %q", name, now)
 	}
@@ -69,8 +70,8 @@ func TestStrangerNamesNothing(t *testing.T) {
 // TestImpostorInPlaceOfAPeer has somebody answer where a configured peer was, who says that no password is needed.
 func TestImpostorInPlaceOfAPeer(t *testing.T) {
 	n := startPeer(t, "n", secretCluster(), nil)
-	c := dial(t, n, quiet+"SUB secret 1\r\n")
-	c.sync()
+	c := dial(t, n, wiretest.ConnectQuiet+"SUB secret 1\r\n")
+	c.Sync()
 	f := newFake(t)
 	n.targets.configure(&url.URL{Scheme: "nats", Host: f.addr()})
 	n.wakeDialer()
@@ -122,7 +123,7 @@ func TestSilentConnections(t *testing.T) {
 func waitForMembers(t *testing.T, nodes []*Node) {
 	t.Helper()
 	for _, n := range nodes {
-		eventually(t, "all are members", func() bool {
+		wiretest.Eventually(t, "all are members", func() bool {
 			alive := 0
 			for _, m := range n.Members() {
 				if m.Liveness == membership.Alive {
@@ -168,7 +169,7 @@ func TestGossipWithoutSecret(t *testing.T) {
 	}
 	far.InsecureGossip, far.Join = true, nil
 	c := startPeer(t, "c", far, nil)
-	eventually(t, "with InsecureGossip it tells others its address", func() bool {
+	wiretest.Eventually(t, "with InsecureGossip it tells others its address", func() bool {
 		m, ok := c.Membership().Member(c.ID())
 		return ok && m.Gossip == fmt.Sprintf("192.0.2.1:%d", c.clusterPort())
 	})
@@ -195,7 +196,7 @@ func TestPasswordsByReload(t *testing.T) {
 		waitForMesh(t, []*Node{a, b})
 		become(a, "typo")
 		c := start("c", secretCluster(), a, b)
-		eventually(t, "the newcomer has found the other with its password", func() bool { return c.routes.knows(b.ID()) })
+		wiretest.Eventually(t, "the newcomer has found the other with its password", func() bool { return c.routes.knows(b.ID()) })
 		become(a, "opensesame")
 		waitForMesh(t, []*Node{a, b, c})
 		waitForMembers(t, []*Node{a, b, c})

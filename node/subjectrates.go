@@ -33,7 +33,7 @@ type subjectRates struct {
 }
 
 type subjectKey struct {
-	account *account
+	account string
 	subject string
 }
 
@@ -46,12 +46,12 @@ func (s *subjectRates) take(n *Node, now time.Time) {
 	got, subs := make(map[subjectKey]uint64), make(map[subjectKey]int)
 	visited := 0
 	for _, c := range n.clients.all() {
-		for _, sub := range c.subs.all() {
-			key := subjectKey{sub.account.Load(), sub.subject}
-			got[key] += uint64(sub.delivered.Load())
+		for _, sub := range c.Subscriptions() {
+			key := subjectKey{sub.Account, sub.Subject}
+			got[key] += uint64(sub.Msgs)
 			subs[key]++
 		}
-		if visited += c.subs.len(); visited > mostVisited {
+		if visited += c.State().NumSubscriptions; visited > mostVisited {
 			break
 		}
 	}
@@ -63,7 +63,7 @@ func (s *subjectRates) take(n *Node, now time.Time) {
 				continue
 			}
 			s.top = append(s.top, SubjectRate{
-				Account: key.account.name, Subject: key.subject, Msgs: perSecond(v, before, now.Sub(s.last)), Subs: subs[key],
+				Account: key.account, Subject: key.subject, Msgs: perSecond(v, before, now.Sub(s.last)), Subs: subs[key],
 			})
 		}
 		slices.SortFunc(s.top, func(a, b SubjectRate) int {

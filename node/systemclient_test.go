@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/pubsub"
+	"shoal/wire/wiretest"
 )
 
 // parrot is a service of the system that answers every request with its payload, or what else a test wants.
@@ -66,7 +68,7 @@ func withParrot(e *parrot) func(*Node) {
 }
 
 func (e *parrot) ready(t *testing.T) {
-	eventually(t, "the service subscribes", func() bool { return e.client.subs.len() == 3 })
+	wiretest.Eventually(t, "the service subscribes", func() bool { return e.client.local.State().NumSubscriptions == 3 })
 }
 
 func TestSystemRequests(t *testing.T) {
@@ -78,15 +80,15 @@ func TestSystemRequests(t *testing.T) {
 		{"$SYS", "PUB $SYS.REQ.ECHO in 0\r\n\r\n", "MSG in 1 0\r\n\r\n"},
 		{"$SYS", "HPUB $SYS.REQ.ECHO in 18 20\r\nNATS/1.0\r\nA: b\r\n\r\nhi\r\n", "HMSG in 1 18 20\r\nNATS/1.0\r\nA: b\r\n\r\nhi\r\n"},
 		{"$SYS", "PUB $SYS.REQ.HERE in 2\r\nhi\r\n", "MSG in 1 2\r\nhi\r\n"},
-		{"$SYS", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", message("in", "1", "$SYS of $SYS")},
-		{"A", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", message("in", "1", "A of A")},
-		{"$G", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", message("in", "1", "$G of $G")},
+		{"$SYS", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", wiretest.Msg("in", "1", "$SYS of $SYS")},
+		{"A", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", wiretest.Msg("in", "1", "A of A")},
+		{"$G", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", wiretest.Msg("in", "1", "$G of $G")},
 		{"A", "PUB $SYS.REQ.ECHO in 2\r\nhi\r\n", "HMSG in 1 45 45\r\nNATS/1.0 503\r\nNats-Subject: $SYS.REQ.ECHO\r\n\r\n\r\n"},
 		{"A", "PUB $SYS.REQ.USER.INFO 0\r\n\r\n", ""},
 	} {
 		p := dial(t, n, as(tt.user)+"SUB in 1\r\n"+tt.send)
-		p.want(tt.want)
-		p.sync()
+		p.Want(tt.want)
+		p.Sync()
 	}
 	if got := n.Stats().Subscriptions; got != 9 {
 		t.Errorf("%d subscriptions are counted, want those of the 9 clients", got)
@@ -99,15 +101,15 @@ func TestLongAnswersCutNoRoute(t *testing.T) {
 	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil, withParrot(e))
 	e.ready(t)
 	p := dialRoute(t, n, aRoute("X")+"PONG\r\nRS+ $SYS long\r\nPING\r\n")
-	for p.line() != "PONG" {
+	for p.Line() != "PONG" {
 	}
-	if e.client.Publish("long", nil, func() []byte { return make([]byte, maxRoutedPayload+1) }) {
+	if e.client.Publish("long", nil, func() []byte { return make([]byte, pubsub.MaxRoutedPayload+1) }) {
 		t.Error("it is sent")
 	}
 	if !e.client.Publish("long", nil, func() []byte { return []byte("hi") }) {
 		t.Error("nobody listens")
 	}
-	for line := p.line(); line != "RMSG $SYS long 2"; line = p.line() {
+	for line := p.Line(); line != "RMSG $SYS long 2"; line = p.Line() {
 		if strings.HasPrefix(line, "RMSG $SYS long") {
 			t.Fatalf("got %q", line)
 		}
@@ -127,10 +129,10 @@ func TestSystemImports(t *testing.T) {
 		"$SYS.REQ.ACCOUNT.PING.STATZ": "$SYS.REQ.ACCOUNT.A.STATZ",
 	} {
 		p := dial(t, n, as("A")+"SUB in 1\r\nPUB "+subject+" in 2\r\nhi\r\n")
-		if line := p.line(); !strings.HasPrefix(line, "HMSG in 1 ") {
+		if line := p.Line(); !strings.HasPrefix(line, "HMSG in 1 ") {
 			t.Errorf("%s: got %q", subject, line)
 		}
-		eventually(t, subject, func() bool { return subjects.Load() == want })
+		wiretest.Eventually(t, subject, func() bool { return subjects.Load() == want })
 	}
 }
 
@@ -144,24 +146,24 @@ func TestSystemAcrossNodes(t *testing.T) {
 	e.ready(t)
 	f.ready(t)
 	p := dial(t, n, as("$SYS")+"SUB in.* 1\r\nSUB $SYS.LAST 2\r\n")
-	eventually(t, "both answer", func() bool {
-		p.send("PUB $SYS.REQ.ECHO in.x 1\r\n.\r\nPING\r\n")
-		for p.line() != "PONG" {
+	wiretest.Eventually(t, "both answer", func() bool {
+		p.Send("PUB $SYS.REQ.ECHO in.x 1\r\n.\r\nPING\r\n")
+		for p.Line() != "PONG" {
 		}
 		return e.heard.Load() > 0 && f.heard.Load() > 0
 	})
-	if sids := n.accounts.system.index.Len(); sids != 3+2+2 { // here, the peer's, and those of p
+	if sids := n.Index(SystemAccount).Subscriptions; sids != 3+2+2 { // here, the peer's, and those of p
 		t.Errorf("%d subscriptions are known, a local one was told to a peer", sids)
 	}
 	p = dial(t, n, as("$SYS")+"SUB at 1\r\nSUB $SYS.LAST 2\r\nPUB $SYS.REQ.HERE at 1\r\n.\r\n")
-	p.want("MSG at 1 1\r\n.\r\n")
-	eventually(t, "the peer knows of the interest", func() bool { return f.client.Wanted("$SYS.LAST") })
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	p.Want("MSG at 1 1\r\n.\r\n")
+	wiretest.Eventually(t, "the peer knows of the interest", func() bool { return f.client.Wanted("$SYS.LAST") })
+	ctx, cancel := context.WithTimeout(context.Background(), wiretest.Timeout)
 	defer cancel()
 	if err := m.Shutdown(ctx); err != nil {
 		t.Fatal(err)
 	}
-	p.want("MSG $SYS.LAST 2 3\r\nbye\r\n")
+	p.Want("MSG $SYS.LAST 2 3\r\nbye\r\n")
 }
 
 // Requests that nobody takes in time are dropped. They hold up neither the publisher nor others.
@@ -173,17 +175,17 @@ func TestSystemOverload(t *testing.T) {
 	payload := strings.Repeat("x", 1000)
 	start := time.Now()
 	for range 100 {
-		p.send(strings.Repeat("PUB $SYS.REQ.ECHO nobody 1000\r\n"+payload+"\r\n", 100))
+		p.Send(strings.Repeat("PUB $SYS.REQ.ECHO nobody 1000\r\n"+payload+"\r\n", 100))
 	}
-	p.sync()
-	if waiting := e.client.State().Pending; waiting > 2<<20 {
+	p.Sync()
+	if waiting := e.client.local.State().Pending; waiting > 2<<20 {
 		t.Errorf("%d bytes wait", waiting)
 	}
 	if n.Stats().StalledClients > 0 || n.Stats().SlowConsumers > 0 {
 		t.Errorf("after %v: %+v", time.Since(start), n.Stats())
 	}
 	close(e.block)
-	eventually(t, "those that fit are heard", func() bool { return e.heard.Load() > 0 && e.client.State().Pending == 0 })
+	wiretest.Eventually(t, "those that fit are heard", func() bool { return e.heard.Load() > 0 && e.client.local.State().Pending == 0 })
 	if e.heard.Load() == 10000 {
 		t.Error("nothing was dropped")
 	}
@@ -198,7 +200,7 @@ func TestSystemIsTold(t *testing.T) {
 	n := startNode(t, Options{Authenticator: users, Accounts: tenants(), LameDuckDuration: 2, LameDuckGrace: 1}, withParrot(e))
 	told := func(want string) {
 		t.Helper()
-		eventually(t, want, func() bool {
+		wiretest.Eventually(t, want, func() bool {
 			e.mu.Lock()
 			defer e.mu.Unlock()
 			return len(e.noted) > 0 && e.noted[0] == want
@@ -208,16 +210,16 @@ func TestSystemIsTold(t *testing.T) {
 		e.noted = e.noted[1:]
 	}
 	p := dial(t, n, as("A"))
-	p.sync()
+	p.Sync()
 	told("+ A A")
-	p.send(as("A")) // once is enough
-	p.sync()
-	p.nc.Close()
+	p.Send(as("A")) // once is enough
+	p.Sync()
+	p.Conn.Close()
 	told("- A A Client Closed")
-	dial(t, n, as("B")).wantEnd("-ERR 'Authorization Violation'\r\n")
+	dial(t, n, as("B")).WantEnd("-ERR 'Authorization Violation'\r\n")
 	told("! B $G Authentication Failure")
 	p = dial(t, n, as("A"))
-	p.sync()
+	p.Sync()
 	told("+ A A")
 	kicked := n.clients.all()[0].ID
 	if n.Disconnect(kicked+1) == nil || n.SendAway(kicked+1) == nil {
@@ -228,13 +230,13 @@ func TestSystemIsTold(t *testing.T) {
 	}
 	told("- A A Kicked")
 	p = dial(t, n, strings.Replace(as("A"), "{", `{"protocol":1,`, 1))
-	p.sync()
+	p.Sync()
 	told("+ A A")
-	p.wantInfo(func([]string, bool) bool { return true })
+	p.WantInfo(func([]string, bool) bool { return true })
 	if err := n.SendAway(n.clients.all()[0].ID); err != nil {
 		t.Fatal(err)
 	}
-	p.wantInfo(func(_ []string, lameDuck bool) bool { return lameDuck })
+	p.WantInfo(func(_ []string, lameDuck bool) bool { return lameDuck })
 	if err := n.LameDuck(context.Background()); err != nil {
 		t.Fatal(err)
 	}
@@ -250,8 +252,8 @@ func TestSubscribers(t *testing.T) {
 	if _, ok := n.Subscribers("A", "x", ""); ok {
 		t.Error("an account without clients")
 	}
-	dial(t, n, as("A")+"SUB a.* 1\r\nSUB a.b 2\r\nSUB a.b q 3\r\nSUB a.> q 4\r\n").sync()
-	dial(t, n, as("B")+"SUB > 1\r\n").sync()
+	dial(t, n, as("A")+"SUB a.* 1\r\nSUB a.b 2\r\nSUB a.b q 3\r\nSUB a.> q 4\r\n").Sync()
+	dial(t, n, as("B")+"SUB > 1\r\n").Sync()
 	for _, tt := range []struct {
 		subject, queue string
 		want           int

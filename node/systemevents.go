@@ -5,7 +5,7 @@ import "shoal/node/transport"
 // tellStart tells the service of the system, if there is one, of a client that has logged in.
 func (c *client) tellStart() {
 	if s := c.node.system; s != nil {
-		s.service.Connected(c.home.Load().name, func() Connection {
+		s.service.Connected(c.Account(), func() Connection {
 			v := c.describe()
 			v.IP, v.Port = c.HostPort()
 			return *v

@@ -21,6 +21,7 @@ import (
 	"shoal/node/certs"
 	"shoal/node/certs/certtest"
 	"shoal/wire"
+	"shoal/wire/wiretest"
 )
 
 // pki are certificates for one test.
@@ -98,7 +99,7 @@ func bare(t testing.TB, n *Node) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(patience))
+	nc.SetDeadline(time.Now().Add(wiretest.Timeout))
 	return nc
 }
 
@@ -119,7 +120,7 @@ func readInfo(t testing.TB, r io.Reader) wire.ServerInfo {
 }
 
 // secureDial connects as most clients do: the handshake comes after INFO.
-func secureDial(t testing.TB, n *Node, config *tls.Config, send string) *peer {
+func secureDial(t testing.TB, n *Node, config *tls.Config, send string) *wiretest.Conn {
 	t.Helper()
 	nc, info := plain(t, n)
 	if !info.TLSRequired && !info.TLSAvailable {
@@ -129,10 +130,10 @@ func secureDial(t testing.TB, n *Node, config *tls.Config, send string) *peer {
 }
 
 // asPeer is newPeer for a connection whose INFO has been read.
-func asPeer(t testing.TB, nc net.Conn, send string) *peer {
+func asPeer(t testing.TB, nc net.Conn, send string) *wiretest.Conn {
 	t.Helper()
-	p := &peer{t, nc, bufio.NewReaderSize(nc, 64<<10)}
-	p.send(send)
+	p := &wiretest.Conn{T: t, Conn: nc, Reader: bufio.NewReaderSize(nc, 64<<10)}
+	p.Send(send)
 	return p
 }
 
@@ -147,11 +148,11 @@ func TestTLS(t *testing.T) {
 	if !info.TLSRequired || info.TLSAvailable || info.TLSVerify {
 		t.Errorf("INFO %+v", info)
 	}
-	sub := secureDial(t, n, p.client(""), quiet+"SUB foo 1\r\nPING\r\n")
-	sub.want("PONG\r\n")
-	pub := secureDial(t, n, p.client(""), quiet+"PUB foo 5\r\nhello\r\nPING\r\n")
-	pub.want("PONG\r\n")
-	sub.want(message("foo", "1", "hello"))
+	sub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+	sub.Want("PONG\r\n")
+	pub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"PUB foo 5\r\nhello\r\nPING\r\n")
+	pub.Want("PONG\r\n")
+	sub.Want(wiretest.Msg("foo", "1", "hello"))
 }
 
 // TestTLSVersions has both versions deliver messages of all sizes, in one record, many, or parts of them.
@@ -162,9 +163,9 @@ func TestTLSVersions(t *testing.T) {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
 			config := p.client("")
 			config.MaxVersion = version
-			sub := secureDial(t, n, config, quiet+"SUB foo 1\r\nPING\r\n")
-			sub.want("PONG\r\n")
-			pub := secureDial(t, n, config, quiet)
+			sub := secureDial(t, n, config, wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+			sub.Want("PONG\r\n")
+			pub := secureDial(t, n, config, wiretest.ConnectQuiet)
 			var sizes []int
 			for size := 0; size <= 1<<20; size = size*3 + 1 {
 				sizes = append(sizes, size)
@@ -172,8 +173,8 @@ func TestTLSVersions(t *testing.T) {
 			sizes = append(sizes, 16<<10, 48<<10, 1<<20)
 			for i, size := range sizes {
 				payload := bytes.Repeat([]byte{byte('a' + i)}, size)
-				go pub.send(fmt.Sprintf("PUB foo %d\r\n%s\r\n", size, payload))
-				sub.want(message("foo", "1", string(payload)))
+				go pub.Send(fmt.Sprintf("PUB foo %d\r\n%s\r\n", size, payload))
+				sub.Want(wiretest.Msg("foo", "1", string(payload)))
 			}
 		})
 	}
@@ -183,19 +184,19 @@ func TestTLSVersions(t *testing.T) {
 func TestTLSBackPressure(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(nil)})
-	sub := secureDial(t, n, p.client(""), quiet+"SUB foo 1\r\nPING\r\n")
-	sub.want("PONG\r\n")
-	pub := secureDial(t, n, p.client(""), quiet)
+	sub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+	sub.Want("PONG\r\n")
+	pub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet)
 	const messages = 20_000
 	payload := strings.Repeat("x", 1000)
 	var batch strings.Builder
 	for i := range messages {
 		fmt.Fprintf(&batch, "PUB foo 1010\r\n%010d%s\r\n", i, payload)
 	}
-	pub.send(batch.String() + "PING\r\n")
-	pub.want("PONG\r\n")
+	pub.Send(batch.String() + "PING\r\n")
+	pub.Want("PONG\r\n")
 	for i := range messages {
-		sub.want(message("foo", "1", fmt.Sprintf("%010d%s", i, payload)))
+		sub.Want(wiretest.Msg("foo", "1", fmt.Sprintf("%010d%s", i, payload)))
 	}
 }
 
@@ -206,21 +207,21 @@ func TestTLSManyToMany(t *testing.T) {
 	for _, tune := range []tuning{{wideFanOut: 1}, {}} {
 		n := startTuned(t, Options{TLS: p.options(nil)}, tune)
 		const publishers, receivers, messages = 4, 3, 2000
-		var subs []*peer
+		var subs []*wiretest.Conn
 		for range receivers {
 			nc, _ := plain(t, n)
 			nc.(*net.TCPConn).SetReadBuffer(128 << 10)
-			s := asPeer(t, tls.Client(nc, p.client("")), quiet+"SUB foo 1\r\n")
-			s.sync()
+			s := asPeer(t, tls.Client(nc, p.client("")), wiretest.ConnectQuiet+"SUB foo 1\r\n")
+			s.Sync()
 			subs = append(subs, s)
 		}
 		var wg sync.WaitGroup
 		for i := range publishers {
-			pub := secureDial(t, n, p.client(""), quiet)
+			pub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet)
 			wg.Go(func() {
 				for k := range messages {
 					payload := fmt.Sprintf("%d %d %s", i, k, strings.Repeat("x", k*37%3000))
-					fmt.Fprintf(pub.nc, "PUB foo %d\r\n%s\r\n", len(payload), payload)
+					fmt.Fprintf(pub.Conn, "PUB foo %d\r\n%s\r\n", len(payload), payload)
 				}
 			})
 		}
@@ -228,15 +229,15 @@ func TestTLSManyToMany(t *testing.T) {
 			wg.Go(func() {
 				var next [publishers]int
 				for range publishers * messages {
-					s.nc.SetReadDeadline(time.Now().Add(patience))
-					line, err := s.r.ReadString('\n')
+					s.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
+					line, err := s.Reader.ReadString('\n')
 					var size, from, number int
 					if _, bad := fmt.Sscanf(line, "MSG foo 1 %d", &size); bad != nil {
 						t.Errorf("got %q, %v", line, err)
 						return
 					}
 					payload := make([]byte, size+2)
-					if _, err := io.ReadFull(s.r, payload); err != nil {
+					if _, err := io.ReadFull(s.Reader, payload); err != nil {
 						t.Errorf("payload: %v", err)
 						return
 					}
@@ -255,22 +256,22 @@ func TestTLSManyToMany(t *testing.T) {
 // TestTLSSilence has many clients not begin their handshakes.
 func TestTLSSilence(t *testing.T) {
 	p := newPKI(t)
-	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Timeout = patience })})
+	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Timeout = wiretest.Timeout })})
 	for range 200 {
 		plain(t, n)
 	}
-	secureDial(t, n, p.client(""), quiet).sync()
+	secureDial(t, n, p.client(""), wiretest.ConnectQuiet).Sync()
 }
 
 func TestTLSSlowConsumer(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(nil), MaxPending: 1 << 20, MaxPayload: 1 << 20})
-	sub := secureDial(t, n, p.client(""), quiet+"SUB foo 1\r\nPING\r\n")
-	sub.want("PONG\r\n")
-	pub := secureDial(t, n, p.client(""), quiet)
+	sub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+	sub.Want("PONG\r\n")
+	pub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet)
 	message := fmt.Sprintf("PUB foo %d\r\n%s\r\n", 1<<19, strings.Repeat("x", 1<<19))
-	eventually(t, "the slow client to be closed", func() bool {
-		pub.send(message)
+	wiretest.Eventually(t, "the slow client to be closed", func() bool {
+		pub.Send(message)
 		return n.Stats().SlowConsumers == 1
 	})
 }
@@ -281,7 +282,7 @@ func TestTLSWanted(t *testing.T) {
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Timeout = 200 * time.Millisecond })})
 	t.Run("plain CONNECT", func(t *testing.T) {
 		nc, _ := plain(t, n)
-		io.WriteString(nc, quiet+"PING\r\n")
+		io.WriteString(nc, wiretest.ConnectQuiet+"PING\r\n")
 		if rest, err := io.ReadAll(nc); len(rest) > 0 {
 			t.Errorf("%q, %v", rest, err)
 		}
@@ -300,7 +301,7 @@ func TestTLSWanted(t *testing.T) {
 			t.Error("the handshake has succeeded")
 		}
 	})
-	eventually(t, "everybody to be gone", func() bool { return n.Stats().Connections == 0 })
+	wiretest.Eventually(t, "everybody to be gone", func() bool { return n.Stats().Connections == 0 })
 }
 
 func TestTLSVerify(t *testing.T) {
@@ -333,7 +334,7 @@ func TestTLSVerify(t *testing.T) {
 			}
 			test.config.RootCAs = p.client("").RootCAs
 			secure := tls.Client(nc, test.config)
-			io.WriteString(secure, quiet+"PING\r\n")
+			io.WriteString(secure, wiretest.ConnectQuiet+"PING\r\n")
 			answer := make([]byte, max(1, len(test.want)))
 			n, err := io.ReadFull(secure, answer)
 			if string(answer[:n]) != test.want {
@@ -350,7 +351,7 @@ func TestTLSVerify(t *testing.T) {
 		n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Verify, f.PinnedCerts = true, []string{c.Pin} })})
 		config := p.client("")
 		config.Certificates = []tls.Certificate{pair}
-		secureDial(t, n, config, quiet+"PING\r\n").want("PONG\r\n")
+		secureDial(t, n, config, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
 	})
 }
 
@@ -361,13 +362,13 @@ func TestTLSHandshakeFirst(t *testing.T) {
 		if info := readInfo(t, secure); !info.TLSRequired || info.TLSAvailable != n.options().TLS.AllowPlain {
 			t.Errorf("INFO %+v", info)
 		}
-		asPeer(t, secure, quiet+"PING\r\n").want("PONG\r\n")
+		asPeer(t, secure, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
 	}
 	t.Run("only", func(t *testing.T) {
 		node := func(timeout time.Duration) *Node {
 			return startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.HandshakeFirst, f.Timeout = true, timeout })})
 		}
-		first(t, node(patience))
+		first(t, node(wiretest.Timeout))
 		if rest, err := io.ReadAll(bare(t, node(100*time.Millisecond))); len(rest) > 0 || err != nil {
 			t.Errorf("without a handshake: %q, %v", rest, err)
 		}
@@ -376,8 +377,8 @@ func TestTLSHandshakeFirst(t *testing.T) {
 		node := func(delay time.Duration) *Node {
 			return startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.HandshakeFirst, f.HandshakeDelay = true, delay })})
 		}
-		first(t, node(patience))
-		secureDial(t, node(20*time.Millisecond), p.client(""), quiet+"PING\r\n").want("PONG\r\n")
+		first(t, node(wiretest.Timeout))
+		secureDial(t, node(20*time.Millisecond), p.client(""), wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
 	})
 	t.Run("with a delay, or plain", func(t *testing.T) {
 		node := func(delay time.Duration) *Node {
@@ -389,8 +390,8 @@ func TestTLSHandshakeFirst(t *testing.T) {
 		if info.TLSRequired || !info.TLSAvailable {
 			t.Errorf("INFO %+v", info)
 		}
-		asPeer(t, nc, quiet+"PING\r\n").want("PONG\r\n")
-		first(t, node(patience))
+		asPeer(t, nc, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
+		first(t, node(wiretest.Timeout))
 	})
 }
 
@@ -399,26 +400,26 @@ func TestTLSAllowPlain(t *testing.T) {
 	node := func(timeout time.Duration) *Node {
 		return startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.AllowPlain, f.Timeout = true, timeout })})
 	}
-	n := node(patience)
-	sub := dial(t, n, quiet+"SUB foo 1\r\nPING\r\n")
-	sub.want("PONG\r\n")
-	secureDial(t, n, p.client(""), quiet+"PUB foo 2\r\nhi\r\nPING\r\n").want("PONG\r\n")
-	sub.want(message("foo", "1", "hi"))
+	n := node(wiretest.Timeout)
+	sub := dial(t, n, wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+	sub.Want("PONG\r\n")
+	secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"PUB foo 2\r\nhi\r\nPING\r\n").Want("PONG\r\n")
+	sub.Want(wiretest.Msg("foo", "1", "hi"))
 	// Whoever takes longer than a handshake may has to be plain.
 	late := dial(t, node(100*time.Millisecond), "")
-	late.nc.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
-	if _, err := late.r.ReadByte(); !errors.Is(err, os.ErrDeadlineExceeded) {
+	late.Conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
+	if _, err := late.Reader.ReadByte(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("a silent client: %v", err)
 	}
-	late.nc.SetReadDeadline(time.Time{})
-	late.send(quiet + "PING\r\n")
-	late.want("PONG\r\n")
+	late.Conn.SetReadDeadline(time.Time{})
+	late.Send(wiretest.ConnectQuiet + "PING\r\n")
+	late.Want("PONG\r\n")
 }
 
 func TestTLSRateLimit(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.RateLimit = 1 })})
-	eventually(t, "a connection to be refused", func() bool {
+	wiretest.Eventually(t, "a connection to be refused", func() bool {
 		nc, _ := plain(t, n)
 		defer nc.Close()
 		err := tls.Client(nc, p.client("")).Handshake()
@@ -435,7 +436,7 @@ func TestTLSRateLimitIsShared(t *testing.T) {
 		for range 40 {
 			dialFrom(t, n, "127.0.0.2").Close()
 		}
-		secureDial(t, n, p.client(""), quiet).sync()
+		secureDial(t, n, p.client(""), wiretest.ConnectQuiet).Sync()
 	}
 }
 
@@ -454,7 +455,7 @@ func TestTLSNewCertificate(t *testing.T) {
 		}
 		return secure.ConnectionState().PeerCertificates[0].Subject.CommonName
 	}
-	old := secureDial(t, n, p.client(""), quiet)
+	old := secureDial(t, n, p.client(""), wiretest.ConnectQuiet)
 	if name := serial(); name != "server" {
 		t.Errorf("certificate of %q", name)
 	}
@@ -463,8 +464,8 @@ func TestTLSNewCertificate(t *testing.T) {
 	if name := serial(); name != "renewed" {
 		t.Errorf("certificate of %q", name)
 	}
-	old.send("PING\r\n")
-	old.want("PONG\r\n")
+	old.Send("PING\r\n")
+	old.Want("PONG\r\n")
 }
 
 // TestTLSShutdown stops a node while clients are in all stages.
@@ -473,31 +474,31 @@ func TestTLSShutdown(t *testing.T) {
 	for _, tune := range []func(*certs.Files){
 		nil,
 		func(f *certs.Files) { f.HandshakeFirst = true },
-		func(f *certs.Files) { f.HandshakeFirst, f.HandshakeDelay = true, patience },
+		func(f *certs.Files) { f.HandshakeFirst, f.HandshakeDelay = true, wiretest.Timeout },
 		func(f *certs.Files) { f.AllowPlain = true },
 	} {
 		opts := p.options(tune)
-		opts.Timeout = patience
+		opts.Timeout = wiretest.Timeout
 		n := startNode(t, Options{TLS: opts})
 		silent := bare(t, n)
-		eventually(t, "the client", func() bool { return n.Stats().Connections == 1 })
-		var connected *peer
+		wiretest.Eventually(t, "the client", func() bool { return n.Stats().Connections == 1 })
+		var connected *wiretest.Conn
 		if !opts.HandshakeFirst {
-			connected = secureDial(t, n, p.client(""), quiet+"PING\r\n")
-			connected.want("PONG\r\n")
+			connected = secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"PING\r\n")
+			connected.Want("PONG\r\n")
 		}
 		begun := time.Now()
 		if err := n.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if d := time.Since(begun); d > patience/2 {
+		if d := time.Since(begun); d > wiretest.Timeout/2 {
 			t.Errorf("it took %v to stop", d)
 		}
 		if _, err := io.ReadAll(silent); err != nil && !errors.Is(err, net.ErrClosed) {
 			t.Logf("silent client: %v", err)
 		}
 		if connected != nil {
-			if _, err := io.ReadAll(connected.r); err != nil {
+			if _, err := io.ReadAll(connected.Reader); err != nil {
 				t.Errorf("a client does not learn that nothing was cut off: %v", err)
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"shoal/wire/wiretest"
 )
 
 // deafen has the system drop all packets for a TCP connection, as if they got lost, until listen is called.
@@ -40,25 +42,25 @@ func TestAPeerOutOfReach(t *testing.T) {
 	if got := r.reach(); got != reachable {
 		t.Errorf("a peer that has got everything: %v", got)
 	}
-	listen := deafen(t, p.nc)
+	listen := deafen(t, p.Conn)
 	r.probe(time.Hour)
-	eventually(t, "it is late", func() bool { return r.reach() == struggling })
+	wiretest.Eventually(t, "it is late", func() bool { return r.reach() == struggling })
 	r.probe(time.Millisecond)
 	if at := r.checkProbe(time.Now().Add(time.Second)); at.IsZero() {
 		t.Error("it has no more time")
 	}
 	listen()
-	p.want("PING\r\n")
-	p.send("PONG\r\n")
-	p.sync()
+	p.Want("PING\r\n")
+	p.Send("PONG\r\n")
+	p.Sync()
 	if r.reach() != reachable || len(n.Routes()) != 1 {
 		t.Errorf("it is back: %v", r.reach())
 	}
-	deafen(t, p.nc)
+	deafen(t, p.Conn)
 	r.SendLine([]byte("+OK\r\n"))
-	eventually(t, "it is out of reach", func() bool { return r.reach() == unreachable })
+	wiretest.Eventually(t, "it is out of reach", func() bool { return r.reach() == unreachable })
 	r.probe(0)
-	eventually(t, "it is given up", func() bool { return len(n.Routes()) == 0 })
+	wiretest.Eventually(t, "it is given up", func() bool { return len(n.Routes()) == 0 })
 }
 
 // TestNothingGetsThrough has nothing get through to a peer of which nobody says that it has failed: its route is
@@ -67,11 +69,11 @@ func TestNothingGetsThrough(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
 	r := n.routes.registered()[0]
-	deafen(t, p.nc)
+	deafen(t, p.Conn)
 	r.SendLine([]byte("+OK\r\n"))
 	r.giveUp()
 	if len(n.Routes()) != 1 {
 		t.Error("it is given up at once")
 	}
-	eventually(t, "it is given up", func() bool { r.giveUp(); return len(n.Routes()) == 0 })
+	wiretest.Eventually(t, "it is given up", func() bool { r.giveUp(); return len(n.Routes()) == 0 })
 }

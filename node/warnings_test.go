@@ -10,10 +10,11 @@ import (
 
 	"shoal/node/certs"
 	"shoal/node/certs/certtest"
+	"shoal/wire/wiretest"
 )
 
 func TestWarnings(t *testing.T) {
-	var log logBuffer
+	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	logged := func(text string, want int) {
 		t.Helper()

@@ -22,6 +22,8 @@ import (
 const (
 	// maxWebHeader is the size of the HTTP request by which a connection begins. Cookies take most of it.
 	maxWebHeader = 32 << 10
+	// maxWarnings is the number of refused requests that are logged in a second.
+	maxWarnings = 50
 	// tokenWebSocket is what [auth.User] calls a WebSocket connection.
 	tokenWebSocket = "WEBSOCKET"
 )

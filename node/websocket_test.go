@@ -24,6 +24,7 @@ import (
 	"shoal/node/auth"
 	"shoal/node/certs"
 	"shoal/wire"
+	"shoal/wire/wiretest"
 )
 
 // startWeb runs a node that serves WebSocket clients in clear, and what tune changes of that.
@@ -39,7 +40,7 @@ func startWeb(t testing.TB, opts Options, tune func(*WebSocketOptions)) *Node {
 // dialWeb opens a WebSocket connection.
 func dialWeb(t testing.TB, n *Node, opts *websocket.DialOptions) *websocket.Conn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wiretest.Timeout)
 	defer cancel()
 	ws, _, err := websocket.Dial(ctx, n.WebSocketURL(), opts)
 	if err != nil {
@@ -51,34 +52,34 @@ func dialWeb(t testing.TB, n *Node, opts *websocket.DialOptions) *websocket.Conn
 }
 
 // webPeer is dial over WebSocket.
-func webPeer(t testing.TB, n *Node, opts *websocket.DialOptions, send string) *peer {
+func webPeer(t testing.TB, n *Node, opts *websocket.DialOptions, send string) *wiretest.Conn {
 	t.Helper()
-	return newPeer(t, websocket.NetConn(t.Context(), dialWeb(t, n, opts), websocket.MessageBinary), send)
+	return wiretest.Open(t, websocket.NetConn(t.Context(), dialWeb(t, n, opts), websocket.MessageBinary), send)
 }
 
 func TestWebSocketMessages(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
-	web := webPeer(t, n, nil, quiet+"SUB a.> 1\r\n")
-	web.sync()
-	tcp := dial(t, n, quiet+"SUB b.> 2\r\n")
-	tcp.sync()
+	web := webPeer(t, n, nil, wiretest.ConnectQuiet+"SUB a.> 1\r\n")
+	web.Sync()
+	tcp := dial(t, n, wiretest.ConnectQuiet+"SUB b.> 2\r\n")
+	tcp.Sync()
 	large := strings.Repeat("x", 300_000)
-	tcp.send("PUB a.b 5\r\nhello\r\n")
-	web.want(message("a.b", "1", "hello"))
-	tcp.send(fmt.Sprintf("PUB a.c %d\r\n%s\r\n", len(large), large))
-	web.want(message("a.c", "1", large))
-	web.send("PUB b.c 2\r\nhi\r\n")
-	tcp.want(message("b.c", "2", "hi"))
-	web.send(fmt.Sprintf("PUB b.d %d\r\n%s\r\n", len(large), large))
-	tcp.want(message("b.d", "2", large))
+	tcp.Send("PUB a.b 5\r\nhello\r\n")
+	web.Want(wiretest.Msg("a.b", "1", "hello"))
+	tcp.Send(fmt.Sprintf("PUB a.c %d\r\n%s\r\n", len(large), large))
+	web.Want(wiretest.Msg("a.c", "1", large))
+	web.Send("PUB b.c 2\r\nhi\r\n")
+	tcp.Want(wiretest.Msg("b.c", "2", "hi"))
+	web.Send(fmt.Sprintf("PUB b.d %d\r\n%s\r\n", len(large), large))
+	tcp.Want(wiretest.Msg("b.d", "2", large))
 }
 
 // TestWebSocketBorders has operations and messages of WebSocket begin and end at different places.
 func TestWebSocketBorders(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
 	ctx := t.Context()
-	all := quiet + "SUB a 1\r\nPUB a 3\r\nabc\r\nPUB a 0\r\n\r\nPING\r\n"
-	want := message("a", "1", "abc") + message("a", "1", "") + "PONG\r\n"
+	all := wiretest.ConnectQuiet + "SUB a 1\r\nPUB a 3\r\nabc\r\nPUB a 0\r\n\r\nPING\r\n"
+	want := wiretest.Msg("a", "1", "abc") + wiretest.Msg("a", "1", "") + "PONG\r\n"
 	for name, send := range map[string]func(*websocket.Conn) error{
 		"one message": func(ws *websocket.Conn) error { return ws.Write(ctx, websocket.MessageBinary, []byte(all)) },
 		"text":        func(ws *websocket.Conn) error { return ws.Write(ctx, websocket.MessageText, []byte(all)) },
@@ -104,11 +105,11 @@ func TestWebSocketBorders(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ws := dialWeb(t, n, nil)
-			p := newPeer(t, websocket.NetConn(ctx, ws, websocket.MessageBinary), "")
+			p := wiretest.Open(t, websocket.NetConn(ctx, ws, websocket.MessageBinary), "")
 			if err := send(ws); err != nil {
 				t.Fatal(err)
 			}
-			p.want(want)
+			p.Want(want)
 		})
 	}
 }
@@ -121,18 +122,18 @@ func TestWebSocketGathers(t *testing.T) {
 	if _, _, err := ws.Read(ctx); err != nil { // INFO
 		t.Fatal(err)
 	}
-	if err := ws.Write(ctx, websocket.MessageBinary, []byte(quiet+"SUB a 1\r\nPING\r\n")); err != nil {
+	if err := ws.Write(ctx, websocket.MessageBinary, []byte(wiretest.ConnectQuiet+"SUB a 1\r\nPING\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := ws.Read(ctx); err != nil { // PONG
 		t.Fatal(err)
 	}
 	const size, number = 60_000, 100
-	p := dial(t, n, quiet)
-	p.send(strings.Repeat(fmt.Sprintf("PUB a %d\r\n%s\r\n", size, strings.Repeat("x", size)), number))
-	p.sync()
+	p := dial(t, n, wiretest.ConnectQuiet)
+	p.Send(strings.Repeat(fmt.Sprintf("PUB a %d\r\n%s\r\n", size, strings.Repeat("x", size)), number))
+	p.Sync()
 	total, messages := 0, 0
-	for ; total < number*len(message("a", "1", strings.Repeat("x", size))); messages++ {
+	for ; total < number*len(wiretest.Msg("a", "1", strings.Repeat("x", size))); messages++ {
 		kind, b, err := ws.Read(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -169,18 +170,18 @@ func TestWebSocketURLs(t *testing.T) {
 	cluster.Routes = []*url.URL{routeURL(one)}
 	two := startWeb(t, Options{Cluster: cluster}, func(o *WebSocketOptions) { o.Advertise = "two:1" })
 	startNode(t, Options{Cluster: cluster})
-	hello := quiet[:len(quiet)-len("}\r\n")] + `,"protocol":1}` + "\r\nPING\r\n"
+	hello := wiretest.ConnectQuiet[:len(wiretest.ConnectQuiet)-len("}\r\n")] + `,"protocol":1}` + "\r\nPING\r\n"
 	web, tcp := webPeer(t, one, nil, hello), dial(t, one, hello)
-	web.want("PONG\r\n")
-	tcp.want("PONG\r\n")
-	web.wantInfo(func(urls []string, _ bool) bool {
+	web.Want("PONG\r\n")
+	tcp.Want("PONG\r\n")
+	web.WantInfo(func(urls []string, _ bool) bool {
 		return len(urls) == 2 && urls[0] == one.WebSocketAddr().String() && urls[1] == "two:1"
 	})
-	tcp.wantInfo(func(urls []string, _ bool) bool { return len(urls) == 3 && urls[0] == one.Addr().String() })
+	tcp.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 3 && urls[0] == one.Addr().String() })
 	if err := two.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	web.wantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 })
+	web.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 })
 }
 
 // TestWebSocketEnds checks what a client is told that is disconnected.
@@ -212,7 +213,7 @@ func TestWebSocketEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			if test.shutdown {
-				eventually(t, "the client is there", func() bool { return n.clients.count() == 1 })
+				wiretest.Eventually(t, "the client is there", func() bool { return n.clients.count() == 1 })
 				go n.Shutdown(t.Context())
 			}
 			var text []byte
@@ -230,7 +231,7 @@ func TestWebSocketEnds(t *testing.T) {
 			if !bytes.HasSuffix(text, []byte(test.last)) || status.Code != test.status || status.Reason != test.reason {
 				t.Errorf("the client got %q and then %v", text, status)
 			}
-			eventually(t, "the client is gone", func() bool { return n.clients.count() == 0 })
+			wiretest.Eventually(t, "the client is gone", func() bool { return n.clients.count() == 0 })
 		})
 	}
 }
@@ -245,8 +246,8 @@ func TestWebSocketForwarded(t *testing.T) {
 		"%s faked":             "",
 		"":                     "",
 	} {
-		p := webPeer(t, n, &websocket.DialOptions{HTTPHeader: http.Header{"X-Forwarded-For": {header}}}, quiet)
-		p.sync()
+		p := webPeer(t, n, &websocket.DialOptions{HTTPHeader: http.Header{"X-Forwarded-For": {header}}}, wiretest.ConnectQuiet)
+		p.Sync()
 		c := n.clients.all()[0]
 		if addr := c.LogValue().Group()[0]; addr.Key != "addr" || addr.Value.String() != want+c.RemoteAddr() {
 			t.Errorf("X-Forwarded-For %q: the log says %v", header, addr)
@@ -254,8 +255,8 @@ func TestWebSocketForwarded(t *testing.T) {
 		if ip, _ := c.HostPort(); ip != "127.0.0.1" {
 			t.Errorf("X-Forwarded-For %q: the client is taken to be at %s", header, ip)
 		}
-		p.nc.Close()
-		eventually(t, "the client is gone", func() bool { return n.clients.count() == 0 })
+		p.Conn.Close()
+		wiretest.Eventually(t, "the client is gone", func() bool { return n.clients.count() == 0 })
 	}
 }
 
@@ -274,7 +275,7 @@ func TestWebSocketLeaves(t *testing.T) {
 			if err := leave(ws); err != nil {
 				t.Error(err)
 			}
-			eventually(t, "the client is gone", func() bool { return n.clients.count() == 0 })
+			wiretest.Eventually(t, "the client is gone", func() bool { return n.clients.count() == 0 })
 		})
 	}
 }
@@ -283,17 +284,17 @@ func TestWebSocketLeaves(t *testing.T) {
 // there yet.
 func TestWebSocketHeardOut(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
-	sub := dial(t, n, quiet+"SUB a 1\r\n")
-	sub.sync()
+	sub := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\n")
+	sub.Sync()
 	raw := rawWeb(t, n)
-	frame := maskedFrame(0x82, quiet+"PUB a 1\r\n1\r\n")
+	frame := maskedFrame(0x82, wiretest.ConnectQuiet+"PUB a 1\r\n1\r\n")
 	raw.write(frame)
-	sub.want(message("a", "1", "1"))
+	sub.Want(wiretest.Msg("a", "1", "1"))
 	frame = maskedFrame(0x82, "PUB b 1\r\n2\r\n")
 	raw.write(frame[:10])
 	c := n.clients.all()[1]
 	go n.Shutdown(t.Context())
-	eventually(t, "the node ends", func() bool { return c.Ending() != nil })
+	wiretest.Eventually(t, "the node ends", func() bool { return c.Ending() != nil })
 	raw.write(frame[10:])
 	raw.readUntil("\x88")
 	<-n.Done()
@@ -306,14 +307,13 @@ func TestWebSocketHeardOut(t *testing.T) {
 func TestWebSocketRests(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
 	raw := rawWeb(t, n)
-	raw.write(maskedFrame(0x82, quiet+"SUB a 1\r\nPING\r\n"))
+	raw.write(maskedFrame(0x82, wiretest.ConnectQuiet+"SUB a 1\r\nPING\r\n"))
 	raw.readUntil("PONG\r\n")
 	c := n.clients.all()[0]
 	frame := maskedFrame(0x82, "PUB a 5\r\nhello\r\n")
 	for i := range frame {
 		raw.write(frame[i : i+1])
-		c.lastIn.Add(1) // something came since the last rest
-		c.rest()
+		rest(c)
 	}
 	raw.readUntil("hello\r\n")
 }
@@ -323,7 +323,7 @@ func TestWebSocketPings(t *testing.T) {
 	raw := rawWeb(t, n)
 	raw.write(maskedFrame(0x89, "ho"))
 	raw.readUntil("\x8a\x02ho")
-	frame := maskedFrame(0x02, quiet+"PI") // a ping between two fragments
+	frame := maskedFrame(0x02, wiretest.ConnectQuiet+"PI") // a ping between two fragments
 	frame = append(frame, maskedFrame(0x89, "hey")...)
 	raw.write(append(frame, maskedFrame(0x80, "NG\r\n")...))
 	raw.readUntil("\x8a\x03hey")
@@ -347,12 +347,12 @@ func TestWebSocketCompression(t *testing.T) {
 			if got := response.Header.Get("Sec-WebSocket-Extensions"); got != extension {
 				t.Errorf("the node agrees to %q, want %q", got, extension)
 			}
-			p := newPeer(t, websocket.NetConn(t.Context(), ws, websocket.MessageBinary), quiet+"SUB a 1\r\n")
+			p := wiretest.Open(t, websocket.NetConn(t.Context(), ws, websocket.MessageBinary), wiretest.ConnectQuiet+"SUB a 1\r\n")
 			for range 3 {
-				p.send(fmt.Sprintf("PUB a %d\r\n%s\r\n", len(text), text))
-				p.want(message("a", "1", text))
-				p.send("PUB a 1\r\n1\r\n")
-				p.want(message("a", "1", "1"))
+				p.Send(fmt.Sprintf("PUB a %d\r\n%s\r\n", len(text), text))
+				p.Want(wiretest.Msg("a", "1", text))
+				p.Send("PUB a 1\r\n1\r\n")
+				p.Want(wiretest.Msg("a", "1", "1"))
 			}
 		})
 	}
@@ -381,8 +381,8 @@ func TestWebSocketCookies(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			p := webPeer(t, n, &websocket.DialOptions{HTTPHeader: http.Header{"Cookie": {test.cookies}}}, "")
-			p.send("CONNECT " + test.connect + "\r\nPING\r\n")
-			if want := map[bool]string{true: "+OK", false: "-ERR 'Authorization Violation'"}[test.ok]; p.line() != want {
+			p.Send("CONNECT " + test.connect + "\r\nPING\r\n")
+			if want := map[bool]string{true: "+OK", false: "-ERR 'Authorization Violation'"}[test.ok]; p.Line() != want {
 				t.Errorf("want %s", want)
 			}
 		})
@@ -403,9 +403,9 @@ func TestWebSocketAuthenticator(t *testing.T) {
 	}
 	opts := Options{Authenticator: all}
 	n := startWeb(t, opts, func(o *WebSocketOptions) { o.Authenticator = guests })
-	web := webPeer(t, n, nil, quiet)
-	web.sync()
-	dial(t, n, "PING\r\n").wantEnd("-ERR 'Authorization Violation'\r\n")
+	web := webPeer(t, n, nil, wiretest.ConnectQuiet)
+	web.Sync()
+	dial(t, n, "PING\r\n").WantEnd("-ERR 'Authorization Violation'\r\n")
 
 	opts = *n.options()
 	without := *opts.WebSocket
@@ -414,7 +414,7 @@ func TestWebSocketAuthenticator(t *testing.T) {
 	if err := n.Reload(t.Context(), opts); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "guests are not welcome any more", func() bool { return n.clients.count() == 0 })
+	wiretest.Eventually(t, "guests are not welcome any more", func() bool { return n.clients.count() == 0 })
 }
 
 func TestWebSocketTLS(t *testing.T) {
@@ -422,17 +422,16 @@ func TestWebSocketTLS(t *testing.T) {
 	n := startWeb(t, Options{}, func(o *WebSocketOptions) { o.TLS, o.NoTLS = p.options(nil), false })
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: p.client("")}}
 	defer client.CloseIdleConnections()
-	peer := webPeer(t, n, &websocket.DialOptions{HTTPClient: client}, quiet+"SUB a 1\r\n")
+	peer := webPeer(t, n, &websocket.DialOptions{HTTPClient: client}, wiretest.ConnectQuiet+"SUB a 1\r\n")
 	large := strings.Repeat("x", 500_000)
-	peer.send(fmt.Sprintf("PUB a %d\r\n%s\r\n", len(large), large))
-	peer.want(message("a", "1", large))
+	peer.Send(fmt.Sprintf("PUB a %d\r\n%s\r\n", len(large), large))
+	peer.Want(wiretest.Msg("a", "1", large))
 	c := n.clients.all()[0]
 	if c.TLS() == nil {
 		t.Error("the node does not know how the connection is encrypted")
 	}
-	c.lastIn.Add(1)
-	c.rest() // as TLS must survive it
-	peer.sync()
+	rest(c) // as TLS must survive it
+	peer.Sync()
 
 	strict := startWeb(t, Options{}, func(o *WebSocketOptions) {
 		o.TLS = p.options(func(f *certs.Files) {
@@ -517,11 +516,11 @@ func TestWebSocketRefuses(t *testing.T) {
 		o.SameOrigin = true
 		o.HandshakeTimeout = time.Second
 	})
-	others := webPeer(t, n, nil, quiet)
+	others := webPeer(t, n, nil, wiretest.ConnectQuiet)
 	const upgrade = "Host: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
 	t.Run("all", func(t *testing.T) {
 		for _, test := range []struct{ name, send, want string }{
-			{"another protocol", quiet, "HTTP/1.1 400 "},
+			{"another protocol", wiretest.ConnectQuiet, "HTTP/1.1 400 "},
 			{"random bytes", "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n", "HTTP/1.1 400 "},
 			{"no WebSocket", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 426 "},
 			{"another version", "GET / HTTP/1.1\r\n" + strings.Replace(upgrade, "13", "12", 1) + "\r\n", "HTTP/1.1 400 "},
@@ -540,7 +539,7 @@ func TestWebSocketRefuses(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer nc.Close()
-				nc.SetDeadline(time.Now().Add(patience))
+				nc.SetDeadline(time.Now().Add(wiretest.Timeout))
 				io.WriteString(nc, test.send) // fails if the answer comes first
 				line, err := bufio.NewReader(nc).ReadString('\n')
 				if !strings.HasPrefix(line, test.want) || test.want != "" && err != nil {
@@ -552,13 +551,13 @@ func TestWebSocketRefuses(t *testing.T) {
 			})
 		}
 	})
-	others.sync()
+	others.Sync()
 }
 
 // TestWebSocketBadFrames sends what is no WebSocket protocol.
 func TestWebSocketBadFrames(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
-	others := webPeer(t, n, nil, quiet)
+	others := webPeer(t, n, nil, wiretest.ConnectQuiet)
 	for name, frame := range map[string][]byte{
 		"unmasked":               []byte("\x82\x06PING\r\n"),
 		"reserved bits":          maskedFrame(0xf2, "PING\r\n"),
@@ -580,23 +579,23 @@ func TestWebSocketBadFrames(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "only the other client is left", func() bool { return n.clients.count() == 1 })
-	others.sync()
+	wiretest.Eventually(t, "only the other client is left", func() bool { return n.clients.count() == 1 })
+	others.Sync()
 }
 
 // TestWebSocketSlowConsumer checks that a client that does not read is cut.
 func TestWebSocketSlowConsumer(t *testing.T) {
 	n := startWeb(t, Options{MaxPending: 2 << 20}, nil)
 	ws := dialWeb(t, n, nil)
-	if err := ws.Write(t.Context(), websocket.MessageBinary, []byte(quiet+"SUB a 1\r\n")); err != nil {
+	if err := ws.Write(t.Context(), websocket.MessageBinary, []byte(wiretest.ConnectQuiet+"SUB a 1\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "there is interest", func() bool { return n.Stats().Subscriptions == 1 })
-	p := dial(t, n, quiet)
+	wiretest.Eventually(t, "there is interest", func() bool { return n.Stats().Subscriptions == 1 })
+	p := dial(t, n, wiretest.ConnectQuiet)
 	text := fmt.Sprintf("PUB a %d\r\n%s\r\n", 1<<19, strings.Repeat("x", 1<<19))
-	eventually(t, "the client is cut", func() bool {
-		p.send(text)
-		p.sync()
+	wiretest.Eventually(t, "the client is cut", func() bool {
+		p.Send(text)
+		p.Sync()
 		return n.Stats().SlowConsumers == 1
 	})
 }
@@ -604,7 +603,7 @@ func TestWebSocketSlowConsumer(t *testing.T) {
 func TestWebSocketLibrary(t *testing.T) {
 	for _, compress := range []bool{false, true} {
 		n := startWeb(t, Options{}, func(o *WebSocketOptions) { o.Compression = true })
-		options := []nats.Option{nats.Timeout(patience)}
+		options := []nats.Option{nats.Timeout(wiretest.Timeout)}
 		if compress {
 			options = append(options, nats.Compression(true))
 		}
@@ -618,7 +617,7 @@ func TestWebSocketLibrary(t *testing.T) {
 		}
 		for size := 1; size < 1<<20; size *= 3 {
 			data := bytes.Repeat([]byte("z"), size)
-			m, err := nc.Request("echo", data, patience)
+			m, err := nc.Request("echo", data, wiretest.Timeout)
 			if err != nil || !bytes.Equal(m.Data, data) {
 				t.Fatalf("compress %v: a request of %d bytes: %v", compress, size, err)
 			}
@@ -630,11 +629,11 @@ func TestWebSocketLibrary(t *testing.T) {
 func TestWebSocketLameDuck(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
 	setLameDuck(n, time.Second, 500*time.Millisecond)
-	hello := quiet[:len(quiet)-len("}\r\n")] + `,"protocol":1}` + "\r\nPING\r\n"
+	hello := wiretest.ConnectQuiet[:len(wiretest.ConnectQuiet)-len("}\r\n")] + `,"protocol":1}` + "\r\nPING\r\n"
 	p := webPeer(t, n, nil, hello)
-	p.want("PONG\r\n")
+	p.Want("PONG\r\n")
 	go n.LameDuck(t.Context())
-	p.wantInfo(func(_ []string, lame bool) bool { return lame })
+	p.WantInfo(func(_ []string, lame bool) bool { return lame })
 	if nc, err := net.Dial("tcp", n.WebSocketAddr().String()); err == nil {
 		nc.Close()
 		t.Error("the port is open")
@@ -646,7 +645,7 @@ func TestWebSocketLameDuck(t *testing.T) {
 func FuzzWebSocket(f *testing.F) {
 	n := startWeb(f, Options{}, func(o *WebSocketOptions) { o.Compression = true })
 	f.Add([]byte("\x82\x06PING\r\n"))
-	f.Add(maskedFrame(0x82, quiet+"SUB a 1\r\nPUB a 1\r\n1\r\n"))
+	f.Add(maskedFrame(0x82, wiretest.ConnectQuiet+"SUB a 1\r\nPUB a 1\r\n1\r\n"))
 	f.Add(maskedFrame(0xc2, "\xca\x48\xcd\xc9\xc9\x07\x00"))
 	f.Add(append(maskedFrame(0x02, "PI"), maskedFrame(0x80, "NG\r\n")...))
 	f.Add(maskedFrame(0x88, "\x03\xe8"))
@@ -654,7 +653,7 @@ func FuzzWebSocket(f *testing.F) {
 		raw := rawWeb(t, n)
 		raw.write(b)
 		raw.nc.(*net.TCPConn).CloseWrite()
-		raw.nc.SetReadDeadline(time.Now().Add(patience))
+		raw.nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 		if _, err := io.Copy(io.Discard, raw.r); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Error("the connection stays")
 		}
@@ -684,14 +683,14 @@ func rawWeb(t testing.TB, n *Node) *rawPeer {
 }
 
 func (p *rawPeer) write(b []byte) {
-	p.nc.SetWriteDeadline(time.Now().Add(patience))
+	p.nc.SetWriteDeadline(time.Now().Add(wiretest.Timeout))
 	_, _ = p.nc.Write(b) // fails when the node has closed, which readUntil notices
 }
 
 // readUntil reads up to, and with, what is given.
 func (p *rawPeer) readUntil(end string) {
 	p.t.Helper()
-	p.nc.SetReadDeadline(time.Now().Add(patience))
+	p.nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 	var got []byte
 	for !bytes.HasSuffix(got, []byte(end)) {
 		b, err := p.r.ReadByte()
@@ -718,22 +717,22 @@ func maskedFrame(first byte, payload string) []byte {
 func TestWebSocketSlowMessage(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
 	p := rawWeb(t, n)
-	frame := maskedFrame(0x82, quiet+"PUB s 50000\r\n"+strings.Repeat("x", 50000)+"\r\n")
-	eventually(t, "the client is known", func() bool { return n.Stats().Connections == 1 })
+	frame := maskedFrame(0x82, wiretest.ConnectQuiet+"PUB s 50000\r\n"+strings.Repeat("x", 50000)+"\r\n")
+	wiretest.Eventually(t, "the client is known", func() bool { return n.Stats().Connections == 1 })
 	c := n.clients.all()[0]
 	for part := range slices.Chunk(frame, len(frame)/10) {
 		before := c.State().LastInput
 		p.write(part)
-		eventually(t, "the part is heard", func() bool { return c.State().LastInput > before })
+		wiretest.Eventually(t, "the part is heard", func() bool { return c.State().LastInput > before })
 	}
-	eventually(t, "the message has arrived", func() bool { return n.Stats().InMsgs == 1 })
+	wiretest.Eventually(t, "the message has arrived", func() bool { return n.Stats().InMsgs == 1 })
 }
 
 // TestWebSocketReload changes what can change while clients are connected, and what cannot.
 func TestWebSocketReload(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
-	p := webPeer(t, n, nil, quiet+"SUB a 1\r\n")
-	p.sync()
+	p := webPeer(t, n, nil, wiretest.ConnectQuiet+"SUB a 1\r\n")
+	p.Sync()
 	page := &websocket.DialOptions{HTTPHeader: http.Header{"Origin": {"https://example.com"}}}
 	change := func(f func(*Options)) error {
 		o := *n.options()
@@ -751,8 +750,8 @@ func TestWebSocketReload(t *testing.T) {
 	if err := change(func(o *Options) { o.WebSocket.AllowedOrigins = []string{"https://example.com"} }); err != nil {
 		t.Fatal(err)
 	}
-	webPeer(t, n, page, quiet+"PUB a 1\r\n1\r\n")
-	p.want(message("a", "1", "1"))
+	webPeer(t, n, page, wiretest.ConnectQuiet+"PUB a 1\r\n1\r\n")
+	p.Want(wiretest.Msg("a", "1", "1"))
 	for want, f := range map[string]func(*Options){
 		"websocket port: it cannot be opened or closed":          func(o *Options) { o.WebSocket = nil },
 		"websocket port: it cannot change":                       func(o *Options) { o.WebSocket.Port = 8080 },
@@ -785,8 +784,8 @@ func TestWebSocketIdle(t *testing.T) {
 			}
 			client := &http.Client{Transport: &http.Transport{TLSClientConfig: p.client("")}}
 			defer client.CloseIdleConnections()
-			webPeer(t, n, &websocket.DialOptions{HTTPClient: client}, quiet).sync()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			webPeer(t, n, &websocket.DialOptions{HTTPClient: client}, wiretest.ConnectQuiet).Sync()
+			ctx, cancel := context.WithTimeout(t.Context(), wiretest.Timeout)
 			defer cancel()
 			if err := n.Shutdown(ctx); err != nil {
 				t.Error(err)

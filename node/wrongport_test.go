@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"shoal/membership"
+	"shoal/wire/wiretest"
 )
 
 // TestWrongPort names ports to a node, as those of other servers, at which clients and leaf nodes are served.
@@ -27,12 +28,12 @@ func TestWrongPort(t *testing.T) {
 			{Routes: []*url.URL{{Scheme: "nats", Host: tt.addr}}, NoGossip: true},
 		} {
 			cluster.Host, cluster.Port = "127.0.0.1", RandomPort
-			var log logBuffer
+			var log wiretest.Log
 			n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Cluster: cluster})
 			if cluster.NoGossip {
-				eventually(t, "it has tried several times", func() bool { return n.Peers()[0].Attempts > 4 })
+				wiretest.Eventually(t, "it has tried several times", func() bool { return n.Peers()[0].Attempts > 4 })
 			}
-			eventually(t, "it says why it cannot join", func() bool { return strings.Contains(log.String(), tt.want) })
+			wiretest.Eventually(t, "it says why it cannot join", func() bool { return strings.Contains(log.String(), tt.want) })
 			text := log.String()
 			if strings.Count(text, "Cannot join") > 1 || strings.Contains(text, "attempts=2") || len(n.Routes()) > 0 {
 				t.Errorf("%s has routes %v, and the log\n%s", tt.addr, n.Routes(), text)

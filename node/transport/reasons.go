@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"time"
 )
@@ -58,3 +59,15 @@ func (e *Ending) Error() string {
 }
 
 func isTimeout(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
+
+// Level returns the usual log level for a connection that ends for this reason.
+func (r Reason) Level() slog.Level {
+	switch r {
+	case ReasonSlowPending, ReasonSlowWrite, ReasonSlowPublisher:
+		return slog.LevelWarn
+	case ReasonProtocol, ReasonMaxPayload, ReasonMaxControlLine,
+		ReasonAuthFailure, ReasonAuthTimeout, ReasonTLSHandshake, ReasonMaxConnections, ReasonClusterName:
+		return slog.LevelError
+	}
+	return slog.LevelDebug
+}

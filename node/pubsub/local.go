@@ -1,0 +1,233 @@
+package pubsub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"shoal/node/transport"
+	"shoal/subjects"
+	"shoal/wire"
+)
+
+// maxLocalPending is the backlog in bytes above which messages for the handlers of a [Local] are dropped.
+const maxLocalPending = 4 << 20
+
+var (
+	// ErrClosed is returned by a [Local] after Close.
+	ErrClosed = errors.New("pubsub: the local client is closed")
+	// ErrNoResponders is returned by [Local.Request] if nothing subscribes to the subject.
+	ErrNoResponders = errors.New("pubsub: no responders")
+)
+
+// Local is a client within the process. It has no socket, no login and no permissions, and does not count as a
+// connection. Its methods are safe for concurrent use.
+type Local struct {
+	session Session
+	inbox   *inbox // nil if there is a sink
+
+	mu      sync.Mutex // guards the rest; held while a batch is published
+	closed  bool
+	lastSID int
+}
+
+// LocalOptions configure a [Local].
+type LocalOptions struct {
+	// Account is the name of a configured account.
+	Account string
+	// NoEcho keeps the client's own messages from it.
+	NoEcho bool
+	// Sink receives the messages of all subscriptions as MSG and HMSG operations: those of one read of a
+	// publisher in one piece, or in pieces of some 256 KiB. None is dropped. Its methods must not call the broker.
+	//
+	// Without a sink, each subscription has a handler. Publishers never wait for handlers: messages are dropped
+	// while 4 MiB wait for them.
+	Sink transport.Sink
+}
+
+// LocalSubscription describes a subscription of a [Local].
+type LocalSubscription struct {
+	// Subject may have wildcards. Queue is the name of a queue group, or empty.
+	Subject, Queue string
+	// Private hides the interest from other servers.
+	Private bool
+	// NoImports leaves out the messages that the account imports.
+	NoImports bool
+	// Handle gets the messages, and may keep them. One goroutine at a time calls the handlers of a client. It
+	// must be nil if the client has a sink.
+	Handle func(*Message)
+}
+
+// NewLocal returns a client within the process. The caller closes it before the broker stops.
+func (b *Broker) NewLocal(o LocalOptions) (*Local, error) {
+	if !b.accounts.has(o.Account) {
+		return nil, fmt.Errorf("pubsub: Account %q is not configured", o.Account)
+	}
+	l := new(Local)
+	c := &l.session
+	if o.Sink != nil {
+		c.open(b, transport.ToSink(o.Sink), 0, nil, &b.limits.sink)
+	} else {
+		l.inbox = &inbox{
+			// The senders have checked the length of each line.
+			parser:   wire.Parser{Role: wire.FromServer, Headers: true, MaxControlLine: math.MaxInt - 1},
+			handlers: make(map[string]func(*Message)),
+		}
+		c.open(b, transport.ToWriter(l.inbox), 0, nil, &b.limits.local)
+	}
+	c.isLocal, c.noEcho = true, o.NoEcho
+	c.headers.Store(true)
+	c.home.Store(b.accounts.get(o.Account))
+	b.sessions.addLocal(l)
+	return l, nil
+}
+
+// Subscribe adds a subscription and returns its ID.
+func (l *Local) Subscribe(o LocalSubscription) (sid string, err error) {
+	switch {
+	case !isPattern(o.Subject):
+		return "", fmt.Errorf("pubsub: Subject %q is not valid", o.Subject)
+	case strings.ContainsAny(o.Queue, blanks):
+		return "", fmt.Errorf("pubsub: Queue %q contains white space", o.Queue)
+	case (o.Handle == nil) != (l.inbox == nil):
+		return "", errors.New("pubsub: Handle must be set if, and only if, the client has no Sink")
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return "", ErrClosed
+	}
+	l.lastSID++
+	c, b := &l.session, l.session.broker
+	s := &subscription{conn: c, subject: o.Subject, queue: o.Queue, sid: strconv.Itoa(l.lastSID), private: o.Private, noImports: o.NoImports}
+	s.account.Store(c.home.Load())
+	if l.inbox != nil {
+		l.inbox.handle(s.sid, o.Handle)
+	}
+	b.BlockReload()
+	c.subs.add(s)
+	c.home.Load().insert(s)
+	b.UnblockReload()
+	b.interest.announce(b.Engine)
+	return s.sid, nil
+}
+
+// Unsubscribe ends a subscription. When it returns, a sink has taken the subscription's last message. Messages
+// that still wait for a handler are dropped.
+func (l *Local) Unsubscribe(sid string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := &l.session
+	s := c.subs.get([]byte(sid))
+	if s == nil {
+		return
+	}
+	c.endSubscription(s)
+	c.broker.interest.announce(c.broker.Engine)
+	if l.inbox != nil {
+		l.inbox.handle(sid, nil)
+	} else {
+		c.visitors.wait()
+	}
+}
+
+// Publish sends messages as one batch: each receiver gets all of its messages in one write. It never waits for a
+// slow receiver. It returns how many messages had a receiver. If one is not valid, none is sent.
+func (l *Local) Publish(messages ...Message) (delivered int, err error) {
+	return l.PublishIn(l.session.home.Load().name, messages...)
+}
+
+// PublishIn is Publish in another account.
+func (l *Local) PublishIn(account string, messages ...Message) (delivered int, err error) {
+	c := &l.session
+	a := c.broker.accounts.get(account)
+	if a == nil {
+		return 0, fmt.Errorf("pubsub: there is no account %q", account)
+	}
+	for i := range messages {
+		if err := messages[i].validate(); err != nil {
+			return 0, err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return 0, ErrClosed
+	}
+	w := c.broker.newWork(c)
+	c.current = w
+	w.cache.enter(a)
+	var scratch []byte
+	for i := range messages {
+		op := &w.parser.Op
+		scratch = messages[i].fill(op, scratch[:0])
+		w.msgs++
+		w.bytes += uint64(len(op.Payload))
+		if w.deliverAll(w.lookup(op), op, longestChain) {
+			delivered++
+		}
+		if w.batch.full {
+			c.finish(w)
+		}
+	}
+	c.release()
+	return delivered, nil
+}
+
+// Request publishes m with a new reply subject, and waits for the first response until ctx ends. A client with a
+// sink cannot make requests, and neither can a handler of the same client.
+func (l *Local) Request(ctx context.Context, m Message) (*Message, error) {
+	responses := make(chan *Message, 1)
+	m.Reply = "_INBOX." + randomText(15)
+	sid, err := l.Subscribe(LocalSubscription{Subject: m.Reply, Handle: func(r *Message) {
+		select {
+		case responses <- r:
+		default:
+		}
+	}})
+	if err != nil {
+		return nil, err
+	}
+	defer l.Unsubscribe(sid)
+	if n, err := l.Publish(m); n == 0 {
+		return nil, cmp.Or(err, ErrNoResponders)
+	}
+	select {
+	case r := <-responses:
+		return r, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("request to %q: %w", m.Subject, ctx.Err())
+	}
+}
+
+// HasInterest reports whether another client, or a peer, would get a message on subject. A reply to a request
+// from another account always counts.
+func (l *Local) HasInterest(subject string) bool {
+	a := l.session.home.Load()
+	if strings.HasPrefix(subject, a.replies.prefix) {
+		return true
+	}
+	var r subjects.Result[*subscription]
+	a.index.Match([]byte(subject), &r)
+	return len(r.Queues) > 0 || slices.ContainsFunc(r.Plain, func(s *subscription) bool { return s.conn != &l.session })
+}
+
+// State describes the client.
+func (l *Local) State() SessionState { return l.session.State() }
+
+// Close ends all subscriptions, and drops the messages that wait for handlers.
+func (l *Local) Close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+	c := &l.session
+	c.leaveDelivery()
+	c.Cut(&transport.Ending{Reason: transport.ReasonClientClosed})
+	c.broker.sessions.removeLocal(l)
+}

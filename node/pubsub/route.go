@@ -1,0 +1,142 @@
+package pubsub
+
+import (
+	"net"
+	"sync/atomic"
+	"time"
+
+	"shoal/node/auth"
+	"shoal/wire"
+)
+
+const (
+	// MaxRoutedPayload bounds a message that a peer sends, unless this node's own clients may send larger
+	// ones. The peer's limit for clients may be larger than this node's.
+	MaxRoutedPayload = 64 << 20
+	// noPayload is the limit for whoever is no peer yet: 0 would be none.
+	noPayload = 1
+	// spareHeaders is how many bytes servers may add to a message of a client.
+	spareHeaders = 1 << 20
+
+	// spareControlLine is how much longer a line of a peer may be, in bytes, than one that a client sends:
+	// the account and all the queue groups in which somebody is to get the message are added to that.
+	spareControlLine = 16 << 20
+
+	// ControlPrefix begins the subjects of the system account on which servers talk to each other. A route passes such
+	// messages to its handler, and clients may not publish there.
+	ControlPrefix = "$SHOAL."
+)
+
+// Route is the session of another server. Its subscriptions are that server's interest, in any account.
+type Route struct {
+	Session
+
+	scope  Scope       // set before the route joins
+	joined atomic.Bool // the peer gets this broker's interest
+	queued atomic.Bool // a message for a queue group was sent, see vigil
+	vigil  vigil
+
+	// These belong to the reader.
+	trusted     bool
+	lastAccount *account // of the last operation
+}
+
+// Open sets up a zero Route on nc. [Session.Serve] must follow.
+func (r *Route) Open(b *Broker, nc net.Conn, h Handler) {
+	r.route, r.isRoute = r, true
+	r.open(b, nc, b.lastID.Add(1), h, &b.limits.route)
+	r.vigil.init(r)
+	b.sessions.addRoute(r)
+}
+
+// SetPeer records how the other server has introduced itself, and whether it understands headers.
+func (r *Route) SetPeer(p Peer, headers bool) {
+	r.remote.Store(&p)
+	r.headers.Store(headers)
+}
+
+// Trust accepts messages and interest from now on. Until then, all operations go to the handler and must be small.
+// Only [Handler.Handle] may call it.
+func (r *Route) Trust() {
+	r.trusted = true
+	r.configureParser(&r.current.parser)
+}
+
+// SetScope limits the route to some accounts. Only [Handler.Handle] may call it, before Join.
+func (r *Route) SetScope(s Scope) {
+	r.scope = s
+	r.configureParser(&r.current.parser)
+}
+
+// Scope returns the accounts that the route is for.
+func (r *Route) Scope() Scope { return r.scope }
+
+// Join sends the peer all interest of the broker, and from then on every change.
+func (r *Route) Join() {
+	r.joined.Store(true)
+	r.broker.interest.snapshot(r)
+}
+
+// Resend sends the peer all interest again, except subjects to which skip allows subscribing.
+func (r *Route) Resend(skip *auth.Rules) { r.broker.interest.repeat(r, skip) }
+
+// SetPenalty adds or removes a reason for queue groups to prefer members elsewhere.
+func (r *Route) SetPenalty(p Penalty, on bool) { r.avoid.set(p, on) }
+
+// Watch pings the peer soon if it is silent, and penalizes it until it answers.
+func (r *Route) Watch() { r.vigil.begin() }
+
+// CheckPing pings the peer, or ends the route if maxOut pings are unanswered. An alarm calls it once per interval.
+func (r *Route) CheckPing(now time.Time, interval time.Duration, maxOut int) {
+	r.checkPing(now, false, interval, maxOut)
+}
+
+// Ping sends a ping unless one is unanswered. It does not count towards the limit of CheckPing.
+func (r *Route) Ping(now time.Time) {
+	if r.liveness.ask(now) {
+		r.SendLine(pingLine)
+	}
+}
+
+func (r *Route) configureParser(p *wire.Parser) {
+	p.Role, p.Headers, p.DedicatedAccount = wire.FromRoute, true, nil
+	if r.scope.dedicated() {
+		p.DedicatedAccount = []byte(r.scope.Account)
+	}
+	p.MaxControlLine, p.MaxPayload = 0, noPayload
+	if o := r.broker.options(); r.trusted {
+		p.MaxControlLine = spareControlLine + o.MaxControlLine
+		p.MaxPayload = max(MaxRoutedPayload, o.MaxPayload+spareHeaders)
+	}
+}
+
+// handle executes one operation.
+func (r *Route) handle(w *publisher, op *wire.Op) error {
+	w.active = true
+	if !r.trusted {
+		return r.handler.Handle(op)
+	}
+	switch op.Verb {
+	case wire.RMsg, wire.RHMsg, wire.LMsg:
+		if string(op.Account) == SystemAccount && hasPrefix(op.Subject, ControlPrefix) {
+			return r.handler.Handle(op)
+		}
+		if op.HeaderLen > 0 {
+			if a := r.accountOf(op); a != nil && a.wantsTrace(op) {
+				r.deliverTraced(w, a, op)
+				break
+			}
+		}
+		r.deliver(w, op)
+	case wire.RSub, wire.LSub:
+		r.addInterest(op)
+	case wire.RUnsub, wire.LUnsub:
+		r.removeInterest(op)
+	case wire.Pong:
+		r.liveness.pong(time.Now())
+		return r.handler.Handle(op)
+	default:
+		return r.handler.Handle(op)
+	}
+	return nil
+}
