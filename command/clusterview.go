@@ -29,7 +29,7 @@ func (m *serverState) Clusterz() monitor.Clusterz {
 	for _, member := range members {
 		v := memberView(&member)
 		v.HasRoute = member.Self || routed[member.ID]
-		if member.Lives() && len(members) <= maxRTTMembers {
+		if member.IsLive() && len(members) <= maxRTTMembers {
 			v.RTTs = roundTrips(cluster, &member, members)
 		}
 		z.Members = append(z.Members, v)
@@ -67,7 +67,7 @@ func memberView(m *membership.Member) monitor.Member {
 func roundTrips(c *membership.Cluster, from *membership.Member, all []membership.Member) map[string]float64 {
 	trips := make(map[string]float64)
 	for _, to := range all {
-		if to.ID == from.ID || !to.Lives() {
+		if to.ID == from.ID || !to.IsLive() {
 			continue
 		}
 		if d, ok := c.RTT(from.ID, to.ID); ok {
@@ -80,7 +80,7 @@ func roundTrips(c *membership.Cluster, from *membership.Member, all []membership
 func gossipHealth(h membership.Health) *monitor.Gossip {
 	return &monitor.Gossip{
 		Score: h.Score, Joined: h.Joined, Alive: h.Alive, Suspect: h.Suspect, Failed: h.Failed, Left: h.Left,
-		LastJoinError: h.LastJoin, Repairs: h.Drift, Stuck: h.Stuck, Stopped: h.Stopped, Refused: h.Refused,
-		MembersRefused: h.MembersRefused, Unread: h.Unread, StreamOnly: h.StreamOnly, NoUDP: h.NoUDP, Encrypted: h.Sealed,
+		LastJoinError: h.LastJoinError, Repairs: h.Repairs, Stuck: h.Stuck, Stopped: h.Stopped, Refused: h.Refused,
+		MembersRefused: h.MembersRefused, Unread: h.Undecoded, StreamOnly: h.StreamOnly, NoUDP: h.NoUDP, Encrypted: h.Encrypted,
 	}
 }

@@ -56,7 +56,7 @@ func (u *systemUser) addTo(a node.Authenticator, account string, log *slog.Logge
 	if err != nil {
 		return nil, fmt.Errorf("--sys_user: %w", err)
 	}
-	return auth.NewBesides(system, rest), nil
+	return auth.NewOverlay(system, rest), nil
 }
 
 func (u *systemUser) password(log *slog.Logger) (string, error) {

@@ -139,7 +139,7 @@ func (a *admission) validate(n *memberlist.Node, at netip.AddrPort) (v validMemb
 	if high < protocolMin || low > protocolMax {
 		return v, tags, fmt.Errorf("the protocol range is %d-%d, ours is %d-%d", low, high, protocolMin, protocolMax)
 	}
-	return validMember{string(n.Meta), at, m.Cluster, m.Fixed}, tags, nil
+	return validMember{string(n.Meta), at, m.Cluster, m.ClusterConfigured}, tags, nil
 }
 
 // tagsMark is the first byte of serf's encoded tags.

@@ -17,7 +17,7 @@ func (c *Cluster) Check(id string) {
 		}
 		defer c.checking.Delete(id)
 		m, ok := c.view.member(id)
-		if !ok || !m.Lives() || c.checkRunning() != nil {
+		if !ok || !m.IsLive() || c.checkRunning() != nil {
 			return
 		}
 		if _, err := c.Ping(ctx, id); err == nil {
@@ -25,7 +25,7 @@ func (c *Cluster) Check(id string) {
 			return
 		}
 		// A firewall can refuse connections too, but then other members still reach the server.
-		if c.refusesConnections(ctx, &m) && !c.o.Reached(ctx, id) {
+		if c.refusesConnections(ctx, &m) && !c.o.ReachedByPeers(ctx, id) {
 			c.view.markDead(time.Now(), id)
 		}
 	})
@@ -42,6 +42,6 @@ func (c *Cluster) refusesConnections(ctx context.Context, m *Member) bool {
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// Heard returns the time of a member's last response to a ping that was sent because of a suspicion or by
+// LastResponse returns the time of a member's last response to a ping that was sent because of a suspicion or by
 // [Cluster.Check]. It returns the zero time if there was none.
-func (c *Cluster) Heard(id string) time.Time { return c.view.lastResponse(id) }
+func (c *Cluster) LastResponse(id string) time.Time { return c.view.lastResponse(id) }

@@ -154,8 +154,8 @@ func (c *Cluster) watchShutdown(ctx context.Context) {
 		if ctx.Err() == nil {
 			c.stopped.Store(true)
 			c.o.Logger.Error("Gossip has stopped unexpectedly: this server should be restarted")
-			if c.o.Stopped != nil {
-				c.o.Stopped()
+			if c.o.OnStop != nil {
+				c.o.OnStop()
 			}
 		}
 	}
@@ -202,7 +202,7 @@ func (c *Cluster) waitForView(ctx context.Context) {
 	for range 20 {
 		n := 0
 		for _, m := range c.view.members() {
-			if m.Lives() {
+			if m.IsLive() {
 				n++
 			}
 		}
@@ -217,9 +217,9 @@ func (c *Cluster) waitForView(ctx context.Context) {
 	}
 }
 
-// Stream takes over an inbound stream that a peer opened with [Options.Dial]. It does not block. It calls
+// ServeStream takes over an inbound stream that a peer opened with [Options.Dial]. It does not block. It calls
 // proved once the peer has proved that it has a gossip key, and never if gossip is unencrypted.
-func (c *Cluster) Stream(nc net.Conn, proved func()) { c.transport.accept(nc, proved) }
+func (c *Cluster) ServeStream(nc net.Conn, proved func()) { c.transport.accept(nc, proved) }
 
 // Members returns a snapshot of all known members, including this one, sorted by ID. A restarted server
 // appears once, with its latest ID. Members does not block. The slice is shared and must not be modified.
@@ -322,7 +322,7 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 		return errNotAMember
 	}
 	switch {
-	case m.Lives():
+	case m.IsLive():
 		return fmt.Errorf("%s is %s", m.describe(), m.Liveness)
 	case m.Liveness == Left:
 		return nil

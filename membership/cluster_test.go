@@ -93,7 +93,7 @@ func TestSuspect(t *testing.T) {
 				t.Error("the member is alive again without a refutation")
 			}
 			for _, n := range nodes {
-				if h := n.Health(); h.Unread != 0 || h.Drift != 0 {
+				if h := n.Health(); h.Undecoded != 0 || h.Repairs != 0 {
 					t.Errorf("%s: %+v", n.o.Name, h)
 				}
 			}
@@ -128,7 +128,7 @@ func TestMismatches(t *testing.T) {
 			old.waitLog(tt.oldLogs...)
 			waitConverged(t, []*testNode{old})
 			waitConverged(t, []*testNode{n})
-			if n.Join(context.Background(), []string{old.addr}) == nil || n.Health().LastJoin == "" {
+			if n.Join(context.Background(), []string{old.addr}) == nil || n.Health().LastJoinError == "" {
 				t.Errorf("%+v", n.Health())
 			}
 		})
@@ -152,7 +152,7 @@ func TestCheck(t *testing.T) {
 	// With the WAN profile, gossip alone takes much longer than this test.
 	a := startNode(t, nw, "a", nil, func(o *Options) {
 		o.Profile = WAN
-		o.Reached = func(context.Context, string) bool {
+		o.ReachedByPeers = func(context.Context, string) bool {
 			asked.Add(1)
 			return reached.Load()
 		}
@@ -161,7 +161,7 @@ func TestCheck(t *testing.T) {
 	waitConverged(t, []*testNode{a, b})
 	eventually(t, "an answer", func() string {
 		a.Check(b.o.ID)
-		if a.Heard(b.o.ID).IsZero() {
+		if a.LastResponse(b.o.ID).IsZero() {
 			return "none"
 		}
 		return ""
@@ -174,7 +174,7 @@ func TestCheck(t *testing.T) {
 		}
 		return ""
 	})
-	if m, _ := a.Member(b.o.ID); !m.Lives() {
+	if m, _ := a.Member(b.o.ID); !m.IsLive() {
 		t.Error("a member that other nodes reach was marked as dead")
 	}
 	reached.Store(false)
@@ -245,7 +245,7 @@ func TestKeyRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	list, err := away.Keyring().List(ctx)
-	if err != nil || len(list.Silent) != 0 || len(list.Keys) != 1 {
+	if err != nil || len(list.Unreachable) != 0 || len(list.Keys) != 1 {
 		t.Fatalf("%+v %v", list, err)
 	}
 	if k := list.Keys[0]; k.Fingerprint != Fingerprint(key2) || len(k.Holders) != 4 || len(k.Primary) != 4 {
@@ -324,7 +324,7 @@ func TestProtocolMismatch(t *testing.T) {
 func TestGossipStops(t *testing.T) {
 	t.Parallel()
 	stopped := make(chan struct{})
-	a := startNode(t, newNetwork(), "a", nil, func(o *Options) { o.Stopped = func() { close(stopped) } })
+	a := startNode(t, newNetwork(), "a", nil, func(o *Options) { o.OnStop = func() { close(stopped) } })
 	if err := a.serf.Shutdown(); err != nil {
 		t.Fatal(err)
 	}

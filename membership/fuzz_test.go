@@ -34,7 +34,7 @@ func FuzzGossip(f *testing.F) {
 				continue
 			}
 			ours, theirs := net.Pipe()
-			n.Stream(theirs, func() {})
+			n.ServeStream(theirs, func() {})
 			_ = ours.SetDeadline(time.Now().Add(time.Second))
 			hello := make([]byte, 1+nonceSize)
 			if _, err := ours.Read(hello); err != nil {
@@ -52,7 +52,7 @@ func FuzzGossip(f *testing.F) {
 			ours.Close()
 		}
 		eventually(t, "it is still a member", func() string {
-			if m, ok := node.Member(node.o.ID); !ok || !m.Self || !m.Lives() {
+			if m, ok := node.Member(node.o.ID); !ok || !m.Self || !m.IsLive() {
 				return fmt.Sprintf("%+v", m)
 			}
 			return ""

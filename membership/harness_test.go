@@ -207,7 +207,7 @@ func (n *testNode) tryStart(name string, join []string, tune ...func(*Options)) 
 			if err != nil {
 				return
 			}
-			c.Stream(nc, func() { n.proved.Add(1) })
+			c.ServeStream(nc, func() { n.proved.Add(1) })
 		}
 	})
 	n.t.Cleanup(n.kill)

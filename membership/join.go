@@ -110,7 +110,7 @@ func (j *joiner) redial(ctx context.Context) (anyFailed bool) {
 	living := 0
 	for _, m := range j.c.Members() {
 		switch {
-		case m.Lives():
+		case m.IsLive():
 			living++
 		case m.Liveness == Failed:
 			lost = append(lost, m.Gossip)
@@ -141,7 +141,7 @@ func (j *joiner) contactSeeds(ctx context.Context) {
 	now := time.Now()
 	live, left := make(map[string]bool), make(map[string]bool)
 	for _, m := range j.c.view.members() {
-		live[m.Gossip] = live[m.Gossip] || m.Lives()
+		live[m.Gossip] = live[m.Gossip] || m.IsLive()
 		left[m.Gossip] = left[m.Gossip] || m.Liveness == Left
 	}
 	for addr := range left {
@@ -202,8 +202,8 @@ func (j *joiner) contact(ctx context.Context, list []string) map[string]error {
 	return done
 }
 
-// JoinsItself reports whether all configured seeds lead to this server.
-func (c *Cluster) JoinsItself() bool { return c.joiner.seeds.allResolved(c.transport.isOwn) }
+// IsOwnSeed reports whether all configured seeds lead to this server.
+func (c *Cluster) IsOwnSeed() bool { return c.joiner.seeds.allResolved(c.transport.isOwn) }
 
 // errSelf reports that a seed leads to this server.
 var errSelf = errors.New("it is the address of this server itself")
@@ -280,7 +280,7 @@ func (j *joiner) failed(seed string, err error) {
 
 // wasMember reports whether addr belongs to a member that has failed or left.
 func (j *joiner) wasMember(addr string) bool {
-	return slices.ContainsFunc(j.c.view.members(), func(m Member) bool { return m.Gossip == addr && !m.Lives() })
+	return slices.ContainsFunc(j.c.view.members(), func(m Member) bool { return m.Gossip == addr && !m.IsLive() })
 }
 
 // isUnreachable reports whether err is a dial error or a timeout rather than a refusal by the peer. It

@@ -27,7 +27,7 @@ func TestSeedThatHasLeft(t *testing.T) {
 		seed.kill()
 		for i, n := range nodes {
 			eventually(t, "the node retries the seed", func() string {
-				if n.Health().LastJoin == "" {
+				if n.Health().LastJoinError == "" {
 					return "there was no attempt"
 				}
 				return ""
@@ -46,7 +46,7 @@ func TestJoin(t *testing.T) {
 			nodes := startCluster(t, newNetwork(), n)
 			waitConverged(t, nodes)
 			m, _ := nodes[0].Member(nodes[1].o.ID)
-			if m.Name != "n1" || m.Cluster != "test" || !m.Fixed || m.State != Joining || m.Self || m.Version != "1.0" ||
+			if m.Name != "n1" || m.Cluster != "test" || !m.ClusterConfigured || m.State != Joining || m.Self || m.Version != "1.0" ||
 				m.Gossip != nodes[1].addr || m.Route != nodes[1].addr || m.Client != "127.0.0.1:4222" || m.Monitor != "127.0.0.1:8222" ||
 				time.Since(m.Boot) > time.Minute || time.Since(m.Since) > time.Minute {
 				t.Errorf("%+v", m)
@@ -55,7 +55,7 @@ func TestJoin(t *testing.T) {
 				t.Errorf("%+v", me)
 			}
 			h := nodes[0].Health()
-			if h.Alive != n || !h.Joined || h.Unread != 0 || h.Refused != 0 || h.Stuck || h.Drift != 0 {
+			if h.Alive != n || !h.Joined || h.Undecoded != 0 || h.Refused != 0 || h.Stuck || h.Repairs != 0 {
 				t.Errorf("%+v", h)
 			}
 		})
@@ -177,7 +177,7 @@ func TestHintIsDroppedAfterLeave(t *testing.T) {
 		}
 		return ""
 	})
-	if h := a.Health(); h.LastJoin != "" {
-		t.Error(h.LastJoin)
+	if h := a.Health(); h.LastJoinError != "" {
+		t.Error(h.LastJoinError)
 	}
 }

@@ -65,8 +65,8 @@ type KeyInfo struct {
 
 // KeyList describes the keys of all members.
 type KeyList struct {
-	Keys   []KeyInfo        // ordered by fingerprint
-	Silent map[string]error // errors of the members that did not respond, by ID
+	Keys        []KeyInfo        // ordered by fingerprint
+	Unreachable map[string]error // errors of the members that did not respond, by ID
 }
 
 // Keyring rotates the gossip keys of the whole cluster: Install a new key, Use it, and Remove the old key.
@@ -79,7 +79,7 @@ type Keyring struct {
 
 	opMu sync.Mutex // serializes cluster-wide operations
 
-	saveMu sync.Mutex // serializes calls to Options.KeepKeys
+	saveMu sync.Mutex // serializes calls to Options.SaveKeys
 
 	mu   sync.Mutex // guards ring; only methods of keys are called while it is held
 	ring ring
@@ -194,7 +194,7 @@ func (k *Keyring) List(ctx context.Context) (*KeyList, error) {
 	if k.keys == nil {
 		return nil, ErrPlaintext
 	}
-	list := &KeyList{Silent: make(map[string]error)}
+	list := &KeyList{Unreachable: make(map[string]error)}
 	byPrint := make(map[string]*KeyInfo)
 	note := func(id string, prints []string, primary int) {
 		for i, fp := range prints {
@@ -214,7 +214,7 @@ func (k *Keyring) List(ctx context.Context) (*KeyList, error) {
 	replies := k.c.offerAll(ctx, k.others(false), offer{})
 	for id, a := range replies {
 		if a.err != nil {
-			list.Silent[id] = a.err
+			list.Unreachable[id] = a.err
 			continue
 		}
 		note(id, a.Keys, a.Primary)
@@ -284,9 +284,9 @@ func (k *Keyring) Remove(ctx context.Context, fingerprint string) error {
 	})
 }
 
-// Become rotates the cluster to exactly these keys, with the first as the primary key. It calls Install, Use
+// RotateTo rotates the cluster to exactly these keys, with the first as the primary key. It calls Install, Use
 // and Remove, so no member is locked out. It does nothing if this node already has exactly these keys.
-func (k *Keyring) Become(ctx context.Context, keys [][]byte) error {
+func (k *Keyring) RotateTo(ctx context.Context, keys [][]byte) error {
 	if len(keys) == 0 || slices.EqualFunc(keys, k.Keys(), bytes.Equal) {
 		return nil
 	}
@@ -370,9 +370,9 @@ func (k *Keyring) apply(ctx context.Context, change func(*ring) error) error {
 
 // publish saves the keys for the next start and gossips the ring's generation.
 func (k *Keyring) publish() {
-	if k.c.o.KeepKeys != nil {
+	if k.c.o.SaveKeys != nil {
 		k.saveMu.Lock()
-		err := k.c.o.KeepKeys(k.Keys())
+		err := k.c.o.SaveKeys(k.Keys())
 		k.saveMu.Unlock()
 		if err != nil {
 			k.c.o.Logger.Error("Cannot save the gossip keys; configure them before the next start", "error", err)
@@ -385,7 +385,7 @@ func (k *Keyring) publish() {
 func (k *Keyring) others(failedToo bool) []Member {
 	var list []Member
 	for _, m := range k.c.Members() {
-		if !m.Self && (m.Lives() || failedToo && m.Liveness == Failed) {
+		if !m.Self && (m.IsLive() || failedToo && m.Liveness == Failed) {
 			list = append(list, m)
 		}
 	}
@@ -419,7 +419,7 @@ func (k *Keyring) catchUp(ctx context.Context, tried map[string]time.Time, now t
 	for _, m := range k.c.view.members() {
 		switch g := m.ring; {
 		case m.Self, m.Liveness == Left:
-		case g > gen, g == gen && m.Lives() && m.ID < k.c.o.ID:
+		case g > gen, g == gen && m.IsLive() && m.ID < k.c.o.ID:
 			return
 		case g < gen && now.Sub(tried[m.ID]) >= offerRetryInterval:
 			tried[m.ID] = now

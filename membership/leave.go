@@ -49,9 +49,9 @@ func (c *Cluster) Leave(ctx context.Context, notified ...string) error {
 	}
 }
 
-// Leaves records that a member has announced its leave outside gossip. When it stops responding, it counts as
+// MarkLeaving records that a member has announced its leave outside gossip. When it stops responding, it counts as
 // left rather than failed.
-func (c *Cluster) Leaves(id string) { c.view.markLeaving(time.Now(), id) }
+func (c *Cluster) MarkLeaving(id string) { c.view.markLeaving(time.Now(), id) }
 
 // announceLeave broadcasts the leave messages, and then waits briefly if a member outside notified remains.
 func (c *Cluster) announceLeave(notified []string) error {
@@ -97,7 +97,7 @@ func (c *Cluster) pingTargets() (targets []Member) {
 		switch m := all[i]; {
 		case m.Self:
 			self = append(self, m)
-		case m.Lives() && len(targets) < c.timing.gossipNodes:
+		case m.IsLive() && len(targets) < c.timing.gossipNodes:
 			targets = append(targets, m)
 		}
 	}

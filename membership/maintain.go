@@ -151,7 +151,7 @@ func (c *Cluster) differences(theirs []serf.Member) (events []event) {
 				k = left
 			}
 		default: // a leaving member is still live
-			if !ok || !ours.Lives() && !ours.locallyDead {
+			if !ok || !ours.IsLive() && !ours.locallyDead {
 				k = joined
 			}
 		}
@@ -168,8 +168,8 @@ func (c *Cluster) differences(theirs []serf.Member) (events []event) {
 	return events
 }
 
-// Missing returns the failed members of a list from [Cluster.Members].
-func Missing(all []Member) []Member {
+// FailedMembers returns the failed members of a list from [Cluster.Members].
+func FailedMembers(all []Member) []Member {
 	var list []Member
 	for _, m := range all {
 		if m.Liveness == Failed {
@@ -182,7 +182,7 @@ func Missing(all []Member) []Member {
 // isSuperseded reports whether m has failed or left, and a member that started later has its address or its
 // configured name. The newer member does not have to be live.
 func isSuperseded(m *Member, all []Member) bool {
-	if m.Lives() {
+	if m.IsLive() {
 		return false
 	}
 	for i := range all {
@@ -195,7 +195,7 @@ func isSuperseded(m *Member, all []Member) bool {
 
 // replaces reports whether m is the successor of old, which has failed or left.
 func (m *Member) replaces(old *Member) bool {
-	later := m.Boot.After(old.Boot) || m.Boot.Equal(old.Boot) && m.Lives()
+	later := m.Boot.After(old.Boot) || m.Boot.Equal(old.Boot) && m.IsLive()
 	switch {
 	case m.ID == old.ID || !later:
 		return false
@@ -203,7 +203,7 @@ func (m *Member) replaces(old *Member) bool {
 		return true
 	}
 	// A server that stopped immediately because its name was taken is not a successor.
-	return !old.Nameless && m.Name != "" && m.Name == old.Name && (m.Lives() || m.Since.After(old.Since))
+	return !old.GeneratedName && m.Name != "" && m.Name == old.Name && (m.IsLive() || m.Since.After(old.Since))
 }
 
 // supersededTimeout is a [serf.ReconnectTimeoutOverrider]. serf calls it with locks held.

@@ -59,14 +59,14 @@ func (l Liveness) String() string {
 // Member is one member of the cluster as this node sees it. It is a value; only Tags is shared, and must
 // not be changed.
 type Member struct {
-	ID, Name string // the server's ID, which is new at every start, and its name
-	Nameless bool   // Name is generated from host and port, and may not be unique
-	Cluster  string // the cluster's name as the member knows it
-	Fixed    bool   // the cluster name is configured
-	Version  string
-	State    State
-	Liveness Liveness
-	Since    time.Time // when Liveness changed, by the clock of this node
+	ID, Name          string // the server's ID, which is new at every start, and its name
+	GeneratedName     bool   // Name is generated from host and port, and may not be unique
+	Cluster           string // the cluster's name as the member knows it
+	ClusterConfigured bool   // the cluster name is configured
+	Version           string
+	State             State
+	Liveness          Liveness
+	Since             time.Time // when Liveness changed, by the clock of this node
 	// Incarnation grows each time the member announces a change or refutes a suspicion. It is 0 until this
 	// node has seen such a message.
 	Incarnation uint32
@@ -85,8 +85,8 @@ type Member struct {
 	lastResponse time.Time // see [Cluster.Heard]
 }
 
-// Lives reports whether the member is live, that is, Alive or Suspect.
-func (m *Member) Lives() bool { return m.Liveness == Alive || m.Liveness == Suspect }
+// IsLive reports whether the member is live, that is, Alive or Suspect.
+func (m *Member) IsLive() bool { return m.Liveness == Alive || m.Liveness == Suspect }
 
 // equivalent reports whether m and o are equal, except for fields whose changes are not signaled.
 func (m *Member) equivalent(o *Member) bool {

@@ -19,8 +19,8 @@ type Options struct {
 	ID string
 	// Name is the server's display name. Nameless means that the name is generated rather than configured,
 	// and may not be unique.
-	Name     string
-	Nameless bool
+	Name          string
+	GeneratedName bool
 	// Cluster returns the current cluster name and whether it is configured. Two members refuse each other
 	// only if their configured names differ. Gossip is blocked during the call, so it must not block or call
 	// this package. If it is nil, the cluster has no name.
@@ -41,9 +41,9 @@ type Options struct {
 	// Keys are the gossip keys, each 16, 24 or 32 bytes long. The first is the primary key, which encrypts;
 	// the others only decrypt. Without keys, anyone who can reach the port can read and forge gossip.
 	Keys [][]byte
-	// KeepKeys saves the keys, the primary key first, for the next start. It is called after the cluster has
+	// SaveKeys saves the keys, the primary key first, for the next start. It is called after the cluster has
 	// changed them, and never concurrently. It may be nil.
-	KeepKeys func(keys [][]byte) error
+	SaveKeys func(keys [][]byte) error
 	// Packets is the UDP socket for gossip. The caller closes it after [Cluster.Close]. If it is nil, packets
 	// are sent over streams.
 	Packets net.PacketConn
@@ -54,12 +54,12 @@ type Options struct {
 	// Answer returns the response to a query from any member, including this one, or nil for no response. It
 	// is called concurrently. A response is limited to 900 bytes.
 	Answer func(query, from string, body []byte) []byte
-	// Stopped is called if gossip stops unexpectedly. The other members will soon consider this server dead,
+	// OnStop is called if gossip stops unexpectedly. The other members will soon consider this server dead,
 	// so it should be restarted.
-	Stopped func()
-	// Reached reports whether any other member is connected to the member id, which does not respond to this
+	OnStop func()
+	// ReachedByPeers reports whether any other member is connected to the member id, which does not respond to this
 	// node. A nil function counts as false.
-	Reached func(ctx context.Context, id string) bool
+	ReachedByPeers func(ctx context.Context, id string) bool
 	// Logger receives messages for the operator. If it is nil, they are discarded.
 	Logger *slog.Logger
 }
@@ -99,8 +99,8 @@ func (o *Options) check() error {
 	if o.Answer == nil {
 		o.Answer = func(string, string, []byte) []byte { return nil }
 	}
-	if o.Reached == nil {
-		o.Reached = func(context.Context, string) bool { return false }
+	if o.ReachedByPeers == nil {
+		o.ReachedByPeers = func(context.Context, string) bool { return false }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -117,7 +117,7 @@ func (o *Options) tags(now time.Time) (map[string]string, error) {
 		tagRoute:    o.Route, tagClient: o.Client, tagMonitor: o.Monitor,
 		tagBoot: encodeTime(now),
 	}
-	if o.Nameless {
+	if o.GeneratedName {
 		tags[tagNameless] = "1"
 	}
 	for k, v := range tags {

@@ -118,7 +118,7 @@ func mergePeers(old []peer, members []Member, now time.Time) []peer {
 		switch {
 		case m.Self:
 			delete(byAddr, m.Gossip)
-		case m.Lives():
+		case m.IsLive():
 			byAddr[m.Gossip] = peer{ID: m.ID, Name: m.Name, Gossip: m.Gossip, Route: m.Route, Seen: now}
 		}
 	}
@@ -156,7 +156,7 @@ func (f *peersFile) update(members []Member, now time.Time, last bool) error {
 	}
 	alive := make(map[string]bool)
 	for i := range members {
-		if m := &members[i]; m.Lives() && !m.Self {
+		if m := &members[i]; m.IsLive() && !m.Self {
 			alive[m.Gossip+m.ID] = true
 		}
 	}

@@ -139,8 +139,8 @@ func decodeTags(tags map[string]string, at netip.AddrPort, m *Member) error {
 			return fmt.Errorf("%s cannot be printed", tagLabel(k))
 		}
 	}
-	m.Name, m.Nameless, m.Version = tags[tagName], tags[tagNameless] != "", tags[tagVersion]
-	m.Cluster, m.Fixed = strings.TrimPrefix(tags[tagCluster], "~"), !strings.HasPrefix(tags[tagCluster], "~")
+	m.Name, m.GeneratedName, m.Version = tags[tagName], tags[tagNameless] != "", tags[tagVersion]
+	m.Cluster, m.ClusterConfigured = strings.TrimPrefix(tags[tagCluster], "~"), !strings.HasPrefix(tags[tagCluster], "~")
 	state := strings.Index(stateLetters, tags[tagState])
 	if len(tags[tagState]) != 1 || state < 0 {
 		return fmt.Errorf("state %q is unknown", tags[tagState])
@@ -161,7 +161,7 @@ func decodeTags(tags map[string]string, at netip.AddrPort, m *Member) error {
 		m.Boot = time.UnixMilli(ms)
 	}
 	if m.Name == m.ID { // older versions use the ID as the default name
-		m.Name, m.Nameless = cmp.Or(m.Client, m.Route), true
+		m.Name, m.GeneratedName = cmp.Or(m.Client, m.Route), true
 	}
 	m.ring = 0
 	if k := tags[tagRing]; k != "" {

@@ -67,14 +67,14 @@ func TestTags(t *testing.T) {
 		err  string // substring of the error; empty for success
 		want Member
 	}{
-		{good, "", Member{Name: "a", Cluster: "x", Fixed: true, State: Active}},
+		{good, "", Member{Name: "a", Cluster: "x", ClusterConfigured: true, State: Active}},
 		{with("c", "~x", "s", "d"), "", Member{Name: "a", Cluster: "x", State: Draining}},
-		{with("r", ":6222", "u", "example.org:4222"), "", Member{Name: "a", Cluster: "x", Fixed: true, State: Active, Route: "10.1.2.3:6222", Client: "example.org:4222"}},
-		{with("r", "[::1]:6222", "k", "zz"), "", Member{Name: "a", Cluster: "x", Fixed: true, State: Active, Route: "[::1]:6222", ring: 1295}},
-		{with("rd", "x", "ϕϕ", "future"), "", Member{Name: "a", Cluster: "x", Fixed: true, State: Active, Tags: map[string]string{"rd": "x", "ϕϕ": "future"}}},
-		{with("b", "zz"), "", Member{Name: "a", Cluster: "x", Fixed: true, State: Active, Boot: time.UnixMilli(1295)}},
-		{with("g", "1"), "", Member{Name: "a", Nameless: true, Cluster: "x", Fixed: true, State: Active}},
-		{with("n", "", "u", "10.1.2.3:4222"), "", Member{Name: "10.1.2.3:4222", Nameless: true, Cluster: "x", Fixed: true, State: Active, Client: "10.1.2.3:4222"}},
+		{with("r", ":6222", "u", "example.org:4222"), "", Member{Name: "a", Cluster: "x", ClusterConfigured: true, State: Active, Route: "10.1.2.3:6222", Client: "example.org:4222"}},
+		{with("r", "[::1]:6222", "k", "zz"), "", Member{Name: "a", Cluster: "x", ClusterConfigured: true, State: Active, Route: "[::1]:6222", ring: 1295}},
+		{with("rd", "x", "ϕϕ", "future"), "", Member{Name: "a", Cluster: "x", ClusterConfigured: true, State: Active, Tags: map[string]string{"rd": "x", "ϕϕ": "future"}}},
+		{with("b", "zz"), "", Member{Name: "a", Cluster: "x", ClusterConfigured: true, State: Active, Boot: time.UnixMilli(1295)}},
+		{with("g", "1"), "", Member{Name: "a", GeneratedName: true, Cluster: "x", ClusterConfigured: true, State: Active}},
+		{with("n", "", "u", "10.1.2.3:4222"), "", Member{Name: "10.1.2.3:4222", GeneratedName: true, Cluster: "x", ClusterConfigured: true, State: Active, Client: "10.1.2.3:4222"}},
 		{with("s", ""), "state", Member{}},
 		{with("s", "q"), "state", Member{}},
 		{with("s", "al"), "state", Member{}},

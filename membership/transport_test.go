@@ -82,7 +82,7 @@ func TestWithoutUDP(t *testing.T) {
 			})
 			nodes[3].kill()
 			waitLiveness(t, nodes[:3], nodes[3], Failed)
-			if h := nodes[0].Health(); h.Drift != 0 || h.NoUDP != (how == "no socket") {
+			if h := nodes[0].Health(); h.Repairs != 0 || h.NoUDP != (how == "no socket") {
 				t.Errorf("%+v", h)
 			}
 		})

@@ -127,7 +127,7 @@ func (v *view) failPredecessors(now time.Time, m *Member) {
 
 // markDead records a locally detected failure and reports whether the liveness changed.
 func (m *Member) markDead(now time.Time) bool {
-	if m.Self || !m.Lives() {
+	if m.Self || !m.IsLive() {
 		return false
 	}
 	m.Liveness, m.Since, m.locallyDead = Failed, now, true

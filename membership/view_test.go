@@ -191,8 +191,8 @@ func TestSuperseded(t *testing.T) {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
-	old.Nameless = true
-	if isSuperseded(&old, []Member{old, {ID: "b", Name: "n", Nameless: true, Gossip: "1:2", Boot: now.Add(1)}}) {
+	old.GeneratedName = true
+	if isSuperseded(&old, []Member{old, {ID: "b", Name: "n", GeneratedName: true, Gossip: "1:2", Boot: now.Add(1)}}) {
 		t.Error("two hosts without a configured name may be called the same")
 	}
 }

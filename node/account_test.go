@@ -48,7 +48,7 @@ type byName struct{}
 func (byName) Authenticate(c auth.Credentials) (*auth.Identity, error) {
 	return &auth.Identity{User: c.User, Account: c.User}, nil
 }
-func (byName) Cost(auth.Credentials) auth.Cost        { return auth.Free }
+func (byName) Cost(auth.Credentials) auth.Cost        { return auth.CostFree }
 func (byName) Anonymous(string) *auth.Identity        { return nil }
 func (byName) Challenges() bool                       { return false }
 func (byName) Renew(id *auth.Identity) *auth.Identity { return id }

@@ -83,7 +83,7 @@ func (a *alone) checkSeeds(n *Node, now time.Time) {
 	case a.ownSeedTold || c == nil || len(seeds) == 0:
 	case len(n.routes.list()) > 0:
 		a.ownSeedTold = true
-	case !c.JoinsItself():
+	case !c.IsOwnSeed():
 		a.ownSeed = time.Time{}
 	case a.ownSeed.IsZero():
 		a.ownSeed = now
@@ -108,7 +108,7 @@ func isName(seed string) bool {
 // setting or it is not known yet.
 func (a *alone) lastFailure(n *Node) (named, why string) {
 	if c := n.members.cluster.Load(); c != nil && len(n.options().Cluster.Join) > 0 {
-		if last := c.Health().LastJoin; last != "" {
+		if last := c.Health().LastJoinError; last != "" {
 			return "join", last
 		}
 	}

@@ -68,7 +68,7 @@ func TestOwnSeed(t *testing.T) {
 	if err := n.Membership().Join(t.Context(), opts.Cluster.Join); err == nil {
 		t.Error("it takes itself for another server")
 	}
-	wiretest.Eventually(t, "it has found itself", n.Membership().JoinsItself)
+	wiretest.Eventually(t, "it has found itself", n.Membership().IsOwnSeed)
 	var a alone
 	began := time.Now()
 	count := func() int { return strings.Count(log.String(), "--join "+own+" is this server itself") }
@@ -86,7 +86,7 @@ func TestOwnSeed(t *testing.T) {
 
 	other := startPeer(t, "other", ClusterOptions{GossipProfile: membership.Local, Join: []string{own}}, nil)
 	waitForMesh(t, []*Node{n, other})
-	if other.Membership().JoinsItself() {
+	if other.Membership().IsOwnSeed() {
 		t.Error("another node takes the seed for itself")
 	}
 	a = alone{}

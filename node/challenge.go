@@ -78,10 +78,10 @@ func (r *route) challenge() string {
 // refused, as that of a client does.
 func (r *route) authenticate(o *wire.ConnectOptions) error {
 	attempt := r.node.peerFailures.Attempt(r.IP(), auth.Credentials{User: o.User, Password: o.Pass})
-	r.suspect = attempt.Suspect
-	cost := auth.Free
+	r.suspect = attempt.IsSuspect
+	cost := auth.CostFree
 	if o.ShoalProof == "" && r.node.options().Cluster.hashed() {
-		cost = auth.Hash
+		cost = auth.CostHash
 	}
 	hold, err := attempt.Try(cost, func() error { return r.examine(o) })
 	if err != nil {

@@ -162,7 +162,7 @@ func TestReloadCutsNobodyWhoLogsIn(t *testing.T) {
 					o.Authenticator = rest
 				}
 				if tt.few {
-					o.Authenticator = auth.NewBesides(mustUsers(t, system), rest)
+					o.Authenticator = auth.NewOverlay(mustUsers(t, system), rest)
 				}
 				if tt.tls {
 					o.TLS = encrypted[i]

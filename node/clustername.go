@@ -111,7 +111,7 @@ func (r *route) joinCluster() error {
 // hasFixedName reports whether somebody has configured the name of the cluster that a server tells.
 func hasFixedName(info *wire.ServerInfo) bool {
 	if isShoal(info) {
-		return info.Shoal.FixedName
+		return info.Shoal.ClusterConfigured
 	}
 	return !info.ClusterDynamic
 }

@@ -32,7 +32,7 @@ func (r *route) duplicateName(info *wire.ServerInfo) error {
 	e := &transport.Ending{Reason: transport.ReasonDuplicateName, Text: "Duplicate server name " + strconv.Quote(n.name), Err: err}
 	if r.attempt == nil {
 		// A nats-server comes back at once.
-		e.Delay = n.peerFailures.Failed(r.IP(), time.Now())
+		e.Delay = n.peerFailures.RecordFailure(r.IP(), time.Now())
 	}
 	return e
 }

@@ -49,9 +49,9 @@ func (n *Node) routeInfo(r *route) *wire.ServerInfo {
 		LNOCU:          true,
 		LN:             true,
 		LameDuck:       n.state.isLame(),
-		Shoal: &wire.ShoalInfo{Proto: shoalProto, FixedName: fixed, Gossip: n.members.version(),
-			GossipSealed: n.members.sealed,
-			Draining:     n.Draining(), Started: n.start.UnixMilli()},
+		Shoal: &wire.ShoalInfo{Proto: shoalProto, ClusterConfigured: fixed, Gossip: n.members.version(),
+			GossipEncrypted: n.members.sealed,
+			Draining:        n.Draining(), Started: n.start.UnixMilli()},
 	}
 	if n.options().ServerName == "" {
 		info.Shoal.Name = n.Name()

@@ -138,7 +138,7 @@ func (n *Node) silentFor(info *wire.ServerInfo, addr string) string {
 		return "does not gossip, or as an older version of shoal does"
 	case info.Shoal.Gossip != membership.Version:
 		return "gossips as another version of shoal does"
-	case info.Shoal.GossipSealed != n.members.sealed && info.AuthRequired && n.options().Cluster.wantsPassword():
+	case info.Shoal.GossipEncrypted != n.members.sealed && info.AuthRequired && n.options().Cluster.wantsPassword():
 		return "encrypts gossip and this server does not, or the other way round, until both have been restarted"
 	case !n.members.reaches(addr):
 		return "is on another machine, and there is neither a password nor a gossip key"

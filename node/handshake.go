@@ -147,7 +147,7 @@ func (r *route) introduce(info *wire.ServerInfo) error {
 			return err
 		}
 		own := n.routeInfo(r)
-		own.Cluster, own.ClusterDynamic, own.Shoal.FixedName = name, !fixed, fixed
+		own.Cluster, own.ClusterDynamic, own.Shoal.ClusterConfigured = name, !fixed, fixed
 		r.SendLine(own.Append(nil))
 	}
 	if wantsCompression(mode) {

@@ -160,7 +160,7 @@ func (c *client) credentials() auth.Credentials {
 // what is refused.
 func (c *client) authenticate(a Authenticator, credentials auth.Credentials) (*auth.Identity, error) {
 	attempt := c.node.failures.Attempt(c.IP(), credentials)
-	credentials.Suspect = attempt.Suspect
+	credentials.Suspect = attempt.IsSuspect
 	var id *auth.Identity
 	hold, err := attempt.Try(a.Cost(credentials), func() (err error) {
 		id, err = a.Authenticate(credentials)
@@ -201,7 +201,7 @@ func (c *client) renew(now Authenticator) *auth.Identity {
 		}
 		credentials = &auth.Credentials{Certificate: c.Certificate(), ConnectionType: c.connectionType()}
 	}
-	if now.Cost(*credentials) == auth.Hash {
+	if now.Cost(*credentials) == auth.CostHash {
 		return now.Renew(id)
 	}
 	renewed, err := now.Authenticate(*credentials)

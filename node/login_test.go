@@ -34,7 +34,7 @@ func guess(t *testing.T, n *Node, ip, user string) {
 
 // guessAt has many connections from an address say something wrong until that address is suspect, and goes on until the
 // test ends. It waits for no answers.
-func guessAt(t *testing.T, port net.Addr, ip string, f *auth.Failures, line func(i int) string) {
+func guessAt(t *testing.T, port net.Addr, ip string, f *auth.Limiter, line func(i int) string) {
 	t.Helper()
 	stop := make(chan struct{})
 	var guessing sync.WaitGroup
@@ -61,7 +61,7 @@ func guessAt(t *testing.T, port net.Addr, ip string, f *auth.Failures, line func
 		close(stop)
 		guessing.Wait()
 	})
-	wiretest.Eventually(t, "the address is suspect", func() bool { return f.Suspects(ip, time.Now()) })
+	wiretest.Eventually(t, "the address is suspect", func() bool { return f.IsSuspect(ip, time.Now()) })
 }
 
 // attempts returns how often somebody has to try to log in from an address until it is let in.
@@ -139,7 +139,7 @@ func TestGuessesAreRationed(t *testing.T) {
 		all           bool
 	}{
 		{"password", user, false},
-		{"user beside others", auth.NewBesides(user, nil), false},
+		{"user beside others", auth.NewOverlay(user, nil), false},
 		{"token", mustUsers(t, auth.Config{Token: "p"}), true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -206,7 +206,7 @@ func TestRestartWhileSomebodyGuesses(t *testing.T) {
 func TestSecondLoginThatFails(t *testing.T) {
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"})})
 	for range 30 {
-		n.failures.Failed("127.0.0.1", time.Now())
+		n.failures.RecordFailure("127.0.0.1", time.Now())
 	}
 	p := dial(t, n, login("u", "p")+"SUB a 1\r\nPUB a 2\r\nhi\r\n"+login("u", "wrong"))
 	p.Want(wiretest.Msg("a", "1", "hi"))

@@ -60,24 +60,24 @@ func (m *members) start(ctx context.Context) error {
 		client = urls[0]
 	}
 	cluster, err := membership.Start(ctx, membership.Options{
-		ID:        n.id,
-		Name:      n.Name(),
-		Nameless:  n.options().ServerName == "",
-		Cluster:   n.cluster.get,
-		Version:   Version,
-		Route:     m.route,
-		Client:    client,
-		Advertise: advertise,
-		Profile:   opts.GossipProfile,
-		Join:      opts.Join,
-		StateDir:  opts.StateDir,
-		Keys:      keys,
-		KeepKeys:  opts.KeepGossipKeys,
-		Packets:   m.packets,
-		Dial:      n.dialGossip,
-		Reached:   n.isReached,
-		Stopped:   func() { n.fail(errGossipStopped) },
-		Logger:    n.log,
+		ID:             n.id,
+		Name:           n.Name(),
+		GeneratedName:  n.options().ServerName == "",
+		Cluster:        n.cluster.get,
+		Version:        Version,
+		Route:          m.route,
+		Client:         client,
+		Advertise:      advertise,
+		Profile:        opts.GossipProfile,
+		Join:           opts.Join,
+		StateDir:       opts.StateDir,
+		Keys:           keys,
+		SaveKeys:       opts.KeepGossipKeys,
+		Packets:        m.packets,
+		Dial:           n.dialGossip,
+		ReachedByPeers: n.isReached,
+		OnStop:         func() { n.fail(errGossipStopped) },
+		Logger:         n.log,
 	})
 	if err != nil {
 		if m.packets != nil {
@@ -99,7 +99,7 @@ func (m *members) knows(peer *wire.ServerInfo) bool {
 		return false
 	}
 	member, ok := c.Member(peer.ID)
-	return ok && member.Lives()
+	return ok && member.IsLive()
 }
 
 // isSettled reports whether who was found at the start is known to the dialer.
@@ -140,7 +140,7 @@ func (m *members) apply(now time.Time) {
 	} else {
 		n.EndWarning(WarnStateDir, "The state_dir can be written again")
 	}
-	if contacted || len(n.options().Cluster.Join) == 0 || c.Health().LastJoin != "" {
+	if contacted || len(n.options().Cluster.Join) == 0 || c.Health().LastJoinError != "" {
 		if !m.settled.Swap(true) {
 			n.readiness.check()
 		}
@@ -211,7 +211,7 @@ func (m *members) stream(nc net.Conn, proved func()) {
 	case !m.reaches(nc.RemoteAddr().String()):
 		m.node.log.Debug("Refused gossip of another machine, since there is neither a password nor a gossip key here", "from", nc.RemoteAddr())
 	default:
-		c.Stream(nc, proved)
+		c.ServeStream(nc, proved)
 		return
 	}
 	nc.Close()
@@ -250,7 +250,7 @@ func (m *members) leave(told []string) {
 // leaves notes that a peer has said that it is about to stop.
 func (m *members) leaves(id string) {
 	if c := m.cluster.Load(); c != nil {
-		c.Leaves(id)
+		c.MarkLeaving(id)
 	}
 }
 

@@ -82,7 +82,7 @@ func (t *missing) update(n *Node, c *membership.Cluster, now time.Time) {
 	missed := make(map[string]bool)
 	told := strings.Split(t.gossip, ",")
 	for _, m := range all {
-		if m.Self || !m.Lives() || m.Route == "" {
+		if m.Self || !m.IsLive() || m.Route == "" {
 			continue
 		}
 		lasting := n.routes.lasting(m.ID, now)
@@ -131,12 +131,12 @@ func (t *missing) collect(n *Node, all []membership.Member, now time.Time) {
 		p.seen = false
 	}
 	for _, from := range all {
-		if !from.Lives() || from.Tags[missingTag] == "" {
+		if !from.IsLive() || from.Tags[missingTag] == "" {
 			continue
 		}
 		for prefix := range strings.SplitSeq(from.Tags[missingTag], ",") {
 			i := slices.IndexFunc(all, func(m membership.Member) bool {
-				return len(prefix) > 0 && strings.HasPrefix(m.ID, prefix) && m.Lives()
+				return len(prefix) > 0 && strings.HasPrefix(m.ID, prefix) && m.IsLive()
 			})
 			if i < 0 {
 				continue
@@ -156,7 +156,7 @@ func (t *missing) collect(n *Node, all []membership.Member, now time.Time) {
 
 // lives reports whether the member with that ID lives.
 func lives(all []membership.Member, id string) bool {
-	return slices.ContainsFunc(all, func(m membership.Member) bool { return m.ID == id && m.Lives() })
+	return slices.ContainsFunc(all, func(m membership.Member) bool { return m.ID == id && m.IsLive() })
 }
 
 // witness returns the name of a member that has a route to another one, which from has not had since then, empty if

@@ -73,7 +73,7 @@ func TestSignsOfLife(t *testing.T) {
 	wiretest.Eventually(t, "it is heard", func() bool { return n.members.heardSince(other.ID(), began) })
 	wiretest.Eventually(t, "it answers gossip", func() bool {
 		n.members.lost(other.ID())
-		return !n.members.cluster.Load().Heard(other.ID()).IsZero()
+		return !n.members.cluster.Load().LastResponse(other.ID()).IsZero()
 	})
 }
 

@@ -75,7 +75,7 @@ func TestMembersWithoutNames(t *testing.T) {
 		if got := n.Routes()[0].RemoteName; got != other.Name() {
 			t.Errorf("the route leads to %q, want %q", got, other.Name())
 		}
-		if m, _ := n.Membership().Member(other.ID()); m.Name != other.Name() || !m.Nameless {
+		if m, _ := n.Membership().Member(other.ID()); m.Name != other.Name() || !m.GeneratedName {
 			t.Errorf("the member is %+v, want it to be called %q", m, other.Name())
 		}
 	}

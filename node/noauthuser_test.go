@@ -91,9 +91,9 @@ func TestReloadEqualsLogin(t *testing.T) {
 		{"elsewhere by default", withNoAuthUser(t, "elsewhere", known...)},
 		{"another password", withNoAuthUser(t, "a", known[0], auth.User{Name: "b", Password: "q"})},
 		{"a token", mustUsers(t, auth.Config{Token: "t"})},
-		{"everybody, and sys", auth.NewBesides(few, nil)},
-		{"users, and sys", auth.NewBesides(few, mustUsers(t, auth.Config{Users: known}))},
-		{"a by default, and sys", auth.NewBesides(few, withNoAuthUser(t, "a", known...))},
+		{"everybody, and sys", auth.NewOverlay(few, nil)},
+		{"users, and sys", auth.NewOverlay(few, mustUsers(t, auth.Config{Users: known}))},
+		{"a by default, and sys", auth.NewOverlay(few, withNoAuthUser(t, "a", known...))},
 	}
 	var logins []string
 	for _, credentials := range []string{"", `,"user":"a","pass":"p"`, `,"user":"b","pass":"p"`, `,"user":"b","pass":"q"`, `,"user":"elsewhere","pass":"p"`,

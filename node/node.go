@@ -81,8 +81,8 @@ type Node struct {
 	peerLog       peerLog
 	asks          asks
 	secrets       secrets
-	failures      *auth.Failures // of logins of clients
-	peerFailures  *auth.Failures // and of peers: who guesses at one port is to disturb nobody at the other
+	failures      *auth.Limiter // of logins of clients
+	peerFailures  *auth.Limiter // and of peers: who guesses at one port is to disturb nobody at the other
 	drain         drain
 	failure       atomic.Pointer[error] // why the node has stopped by itself
 	lasting       warnings              // about the server and its machine
@@ -131,13 +131,13 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 		log:      opts.Logger,
 		id:       id,
 		name:     opts.ServerName,
-		failures: auth.NewFailures(),
+		failures: auth.NewLimiter(),
 
 		firstPing:      firstPing,
 		firstRoutePing: firstRoutePing,
 		quietRoute:     quietRoute,
 
-		peerFailures: auth.NewFailures(),
+		peerFailures: auth.NewLimiter(),
 		dialWake:     make(chan struct{}, 1),
 		done:         make(chan struct{}),
 	}

@@ -132,8 +132,8 @@ func inherit(now, old Authenticator) {
 		if old, ok := old.(*auth.Users); ok {
 			now.Inherit(old)
 		}
-	case *auth.Besides:
-		if old, ok := old.(*auth.Besides); ok {
+	case *auth.Overlay:
+		if old, ok := old.(*auth.Overlay); ok {
 			now.Inherit(old)
 		}
 	}
@@ -211,7 +211,7 @@ func (n *Node) reloadCluster(ctx context.Context, old, opts *ClusterOptions) {
 // Whoever has another password keeps another key, as it keeps its routes.
 func (n *Node) reloadGossipKeys(ctx context.Context, k *membership.Keyring, old, opts *ClusterOptions) error {
 	if len(opts.GossipKeys) > 0 {
-		return k.Become(ctx, opts.GossipKeys)
+		return k.RotateTo(ctx, opts.GossipKeys)
 	}
 	before, now := n.gossipKeys(old), n.gossipKeys(opts)
 	if (len(before) > 0) != (len(now) > 0) {

@@ -258,7 +258,7 @@ func (r *route) update(info *wire.ServerInfo) error {
 	}
 	r.remote.Store(info)
 	r.node.urls.changed()
-	return r.meet(info.Cluster, info.Shoal.FixedName, true)
+	return r.meet(info.Cluster, info.Shoal.ClusterConfigured, true)
 }
 
 // refused carries out -ERR. Some are no fault: nats-server dials once more for its system account.

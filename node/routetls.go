@@ -110,7 +110,7 @@ func (o *ClusterOptions) recognize(cert *x509.Certificate) bool {
 	switch {
 	case cert == nil:
 		return false
-	case o.TLS.MapUser && o.User != "" && auth.NamedBy(cert, o.User):
+	case o.TLS.MapUser && o.User != "" && auth.CertificateIdentifies(cert, o.User):
 		return true
 	}
 	return o.TLS.CheckKnownURLs && slices.ContainsFunc(o.hostNames(), func(name string) bool { return cert.VerifyHostname(name) == nil })

@@ -38,7 +38,7 @@ func (n *Node) isReached(ctx context.Context, id string) bool {
 
 // heardSince reports whether a server has been heard since then. If not, it is asked for a sign of life.
 func (m *members) heardSince(id string, since time.Time) bool {
-	if c := m.cluster.Load(); id == m.node.id || c.Heard(id).After(since) {
+	if c := m.cluster.Load(); id == m.node.id || c.LastResponse(id).After(since) {
 		return true
 	}
 	for _, r := range m.node.routes.to(id) {

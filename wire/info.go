@@ -94,12 +94,12 @@ type ShoalInfo struct {
 	Proto int `json:"proto"`
 	// Name is the display name of a sender without a configured name. ServerInfo.Name then holds its ID.
 	Name string `json:"name,omitempty"`
-	// FixedName means that the cluster name is configured, possibly on another node.
-	FixedName bool `json:"fixed_name,omitempty"`
+	// ClusterConfigured means that the cluster name is configured, possibly on another node.
+	ClusterConfigured bool `json:"fixed_name,omitempty"`
 	// Gossip is the version of gossip that the sender speaks at the same address, 0 if it does not gossip.
 	Gossip int `json:"gossip_version,omitempty"`
-	// GossipSealed means that the sender encrypts gossip.
-	GossipSealed bool `json:"gossip_sealed,omitempty"`
+	// GossipEncrypted means that the sender encrypts gossip.
+	GossipEncrypted bool `json:"gossip_sealed,omitempty"`
 	// Started is the sender's start time in Unix milliseconds. If two servers have the same name, the older
 	// server stays.
 	Started int64 `json:"started,omitempty"`

@@ -163,7 +163,7 @@ func (s *Server) findServer(text string) (id, name string, err error) {
 		}
 	}
 	for _, m := range s.Node.Members() {
-		add(candidate{m.ID, m.Name, m.Route, m.Lives()})
+		add(candidate{m.ID, m.Name, m.Route, m.IsLive()})
 	}
 	self := candidate{s.Node.ID(), s.Node.Name(), "", true}
 	if addr := s.Node.ClusterAddr(); addr != nil {

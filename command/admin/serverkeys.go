@@ -46,7 +46,7 @@ func (s *Server) listKeys(ctx context.Context, _ *http.Request) (any, error) {
 	for _, k := range list.Keys {
 		resp.Keys = append(resp.Keys, keyRow{k.Fingerprint, names(k.Holders), names(k.Primary)})
 	}
-	for id, err := range list.Silent {
+	for id, err := range list.Unreachable {
 		resp.Silent[names([]string{id})[0]] = err.Error()
 	}
 	return resp, nil

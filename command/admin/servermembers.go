@@ -61,7 +61,7 @@ func (s *Server) members(ctx context.Context) memberList {
 	if z.Degraded == nil {
 		list.Degraded = []monitor.Pair{}
 	}
-	missing := membership.Missing(s.Node.Members())
+	missing := membership.FailedMembers(s.Node.Members())
 	for _, m := range z.Members {
 		m.RTTs = nil
 		list.Members = append(list.Members, memberRow{Member: m,

@@ -13,13 +13,13 @@ import (
 type Cost int
 
 const (
-	// Free means no limit. The result is cached, or the secret has no user, like a token. Tokens are long,
+	// CostFree means no limit. The result is cached, or the secret has no user, like a token. Tokens are long,
 	// and all clients at an address may share one, so they are always checked.
-	Free Cost = iota
-	// Guess means that a password is compared in clear text. Failures are limited per user and address.
-	Guess
-	// Hash means that a password is hashed. Failures are limited per address.
-	Hash
+	CostFree Cost = iota
+	// CostGuess means that a password is compared in clear text. Failures are limited per user and address.
+	CostGuess
+	// CostHash means that a password is hashed. Failures are limited per address.
+	CostHash
 )
 
 // Attempt is one login attempt from an address.
@@ -32,7 +32,7 @@ const (
 // user without failures from that address, and retries of credentials that were not checked. An attacker
 // gains more by trying new credentials. Half of the exemptions are reserved for retries.
 type Attempt struct {
-	failures *Failures
+	failures *Limiter
 	ip       string
 	// user and credentials are HMACs of the user name and of the full credentials, each with the address.
 	// They are zero if the client gives neither a name nor a token. Such a client gets no exemption.
@@ -46,7 +46,7 @@ type Attempt struct {
 }
 
 // Attempt prepares a login attempt from the address ip.
-func (f *Failures) Attempt(ip string, c Credentials) *Attempt {
+func (f *Limiter) Attempt(ip string, c Credentials) *Attempt {
 	a := &Attempt{failures: f, ip: ip}
 	if c.User != "" || c.Token != "" {
 		a.user = f.digest(ip, c.User)
@@ -57,7 +57,7 @@ func (f *Failures) Attempt(ip string, c Credentials) *Attempt {
 }
 
 // digest returns the key under which texts from the address ip are recorded.
-func (f *Failures) digest(ip string, texts ...string) digest {
+func (f *Limiter) digest(ip string, texts ...string) digest {
 	mac := hmac.New(sha256.New, f.key[:])
 	at := network(ip).As16()
 	mac.Write(at[:])
@@ -68,17 +68,17 @@ func (f *Failures) digest(ip string, texts ...string) digest {
 	return digest(mac.Sum(nil))
 }
 
-// Suspect reports whether the attempt is likely a guess; see [Failures.Suspects].
-func (a *Attempt) Suspect() bool { return !a.exempt && a.failures.Suspects(a.ip, time.Now()) }
+// IsSuspect reports whether the attempt is likely a guess; see [Failures.Suspects].
+func (a *Attempt) IsSuspect() bool { return !a.exempt && a.failures.IsSuspect(a.ip, time.Now()) }
 
 // Try calls login and returns its error. After too many failures it skips login and returns an error that
 // wraps [ErrBusy]. The caller should wait for delay before it responds.
 func (a *Attempt) Try(cost Cost, login func() error) (delay time.Duration, err error) {
 	limiter := a.limiter()
 	switch {
-	case cost == Free, cost == Guess && !limiter.isFull():
+	case cost == CostFree, cost == CostGuess && !limiter.isFull():
 		err = login()
-	case cost == Hash && a.begin(time.Now()):
+	case cost == CostHash && a.begin(time.Now()):
 		err = login()
 		a.end(err, time.Now())
 	default:
@@ -87,7 +87,7 @@ func (a *Attempt) Try(cost Cost, login func() error) (delay time.Duration, err e
 	if err == nil {
 		return 0, nil
 	}
-	if cost != Free {
+	if cost != CostFree {
 		// Count the failure even if the hash was skipped, because the password was already compared in clear
 		// text.
 		limiter.add()
@@ -95,7 +95,7 @@ func (a *Attempt) Try(cost Cost, login func() error) (delay time.Duration, err e
 	if a.isNamed() && errors.Is(err, ErrBusy) {
 		a.failures.unchecked.add(a.credentials)
 	}
-	return a.failures.Failed(a.ip, time.Now()), err
+	return a.failures.RecordFailure(a.ip, time.Now()), err
 }
 
 // limiter returns the limiter that counts a failure of this attempt. A retry uses a reserve limiter if the
@@ -146,7 +146,7 @@ func (a *Attempt) begin(now time.Time) bool {
 
 // takeExemption reserves an exemption for a first attempt or a retry, and reports whether one was available.
 // At most two run at a time, so they barely delay the hashes of other addresses. The caller holds mu.
-func (f *Failures) takeExemption(first, retry bool, now time.Time) bool {
+func (f *Limiter) takeExemption(first, retry bool, now time.Time) bool {
 	limit, slots := 0.0, 0
 	switch {
 	case retry:

@@ -175,8 +175,8 @@ func (u *Users) certificateUser(cert *x509.Certificate, connection string) *user
 	return nil
 }
 
-// NamedBy reports whether cert identifies the named user, by the same rules as [Config.MapCertificates].
-func NamedBy(cert *x509.Certificate, name string) bool {
+// CertificateIdentifies reports whether cert identifies the named user, by the same rules as [Config.MapCertificates].
+func CertificateIdentifies(cert *x509.Certificate, name string) bool {
 	e := &userEntry{user: &User{Name: name}}
 	u := &Users{names: map[string]*userEntry{name: e}}
 	var ok bool

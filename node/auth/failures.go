@@ -32,8 +32,8 @@ const (
 // Only the limit on concurrent hashes restrains an attacker with that many addresses.
 const maxAddresses = 16384
 
-// Failures counts and limits failed logins per remote address; see [Network]. It is safe for concurrent use.
-type Failures struct {
+// Limiter counts and limits failed logins per remote address; see [Network]. It is safe for concurrent use.
+type Limiter struct {
 	key [32]byte
 	// refused holds the user names that failed recently. unchecked holds the credentials that were rejected
 	// without a check. The digests in both include the address.
@@ -54,17 +54,17 @@ type bucket struct {
 	pending           int // running hashes, each of which may add a guess
 }
 
-// NewFailures returns a limiter with no recorded failures.
-func NewFailures() *Failures {
-	f := &Failures{clearText: newGuessTable(), addresses: make(map[netip.Addr]*bucket), firstAttempts: make(map[digest]struct{})}
+// NewLimiter returns a limiter with no recorded failures.
+func NewLimiter() *Limiter {
+	f := &Limiter{clearText: newGuessTable(), addresses: make(map[netip.Addr]*bucket), firstAttempts: make(map[digest]struct{})}
 	// Clients retry after two or three seconds. Meanwhile an attacker may send 10,000 credentials per second.
 	f.unchecked.generation = 1 << 15
 	rand.Read(f.key[:])
 	return f
 }
 
-// Failed records a refused login and returns how long to delay the response.
-func (f *Failures) Failed(ip string, now time.Time) (delay time.Duration) {
+// RecordFailure records a refused login and returns how long to delay the response.
+func (f *Limiter) RecordFailure(ip string, now time.Time) (delay time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	b := f.bucket(network(ip), now)
@@ -72,9 +72,9 @@ func (f *Failures) Failed(ip string, now time.Time) (delay time.Duration) {
 	return seconds((b.refusals - refusalBurst) / refusalRate)
 }
 
-// Suspects reports whether an address is likely guessing: it has so many refusals that its responses are
+// IsSuspect reports whether an address is likely guessing: it has so many refusals that its responses are
 // delayed.
-func (f *Failures) Suspects(ip string, now time.Time) bool {
+func (f *Limiter) IsSuspect(ip string, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	b := f.addresses[network(ip)]
@@ -86,7 +86,7 @@ func (f *Failures) Suspects(ip string, now time.Time) bool {
 }
 
 // bucket returns the up-to-date bucket of an address and creates it if needed. The caller holds mu.
-func (f *Failures) bucket(addr netip.Addr, now time.Time) *bucket {
+func (f *Limiter) bucket(addr netip.Addr, now time.Time) *bucket {
 	b := f.addresses[addr]
 	if b == nil {
 		if len(f.addresses) >= maxAddresses {
@@ -109,7 +109,7 @@ func (b *bucket) leak(now time.Time) {
 
 // evict samples a few addresses and removes the one with the emptiest bucket. Map iteration starts at a
 // random position, so sampling takes constant time.
-func (f *Failures) evict(now time.Time) {
+func (f *Limiter) evict(now time.Time) {
 	var victim netip.Addr
 	lowest, sampled := 0.0, 0
 	for addr, b := range f.addresses {

@@ -10,7 +10,7 @@ import (
 )
 
 // guess makes a failing attempt from ip and reports whether it was checked.
-func guess(f *Failures, ip string, now time.Time) bool {
+func guess(f *Limiter, ip string, now time.Time) bool {
 	a := f.Attempt(ip, Credentials{})
 	if !a.begin(now) {
 		return false
@@ -21,13 +21,13 @@ func guess(f *Failures, ip string, now time.Time) bool {
 
 func TestFailures(t *testing.T) {
 	const ip = "192.0.2.1"
-	f := NewFailures()
+	f := NewLimiter()
 	now := time.Now()
 	for range guessBurst {
 		if !guess(f, ip, now) {
 			t.Error("the burst is not allowed")
 		}
-		if delay := f.Failed(ip, now); delay != 0 {
+		if delay := f.RecordFailure(ip, now); delay != 0 {
 			t.Errorf("the delay is %v", delay)
 		}
 	}
@@ -48,19 +48,19 @@ func TestFailures(t *testing.T) {
 		t.Errorf("%d hashes were allowed in ten seconds", allowed)
 	}
 	for range 10_000 {
-		f.Failed(ip, now)
+		f.RecordFailure(ip, now)
 	}
-	if delay := f.Failed(ip, now); delay != maxDelay {
+	if delay := f.RecordFailure(ip, now); delay != maxDelay {
 		t.Errorf("the delay is %v", delay)
 	}
-	if !f.Suspects(ip, now) || f.Suspects("192.0.2.2", now) {
+	if !f.IsSuspect(ip, now) || f.IsSuspect("192.0.2.2", now) {
 		t.Error("want only the guessing address to be suspect")
 	}
 	// An hour later the bucket is empty.
-	if f.Suspects(ip, now.Add(time.Hour)) {
+	if f.IsSuspect(ip, now.Add(time.Hour)) {
 		t.Error("the address is still suspect after an hour")
 	}
-	if delay := f.Failed(ip, now.Add(time.Hour)); delay != 0 {
+	if delay := f.RecordFailure(ip, now.Add(time.Hour)); delay != 0 {
 		t.Errorf("the delay is %v after an hour", delay)
 	}
 }
@@ -68,7 +68,7 @@ func TestFailures(t *testing.T) {
 // TestExemptions checks the logins from an address whose hash limit an attacker has used up.
 func TestExemptions(t *testing.T) {
 	const ip = "192.0.2.1"
-	f := NewFailures()
+	f := NewLimiter()
 	f.bucket(network(ip), time.Now()).guesses = 1000
 	for i, step := range []struct {
 		user, password string
@@ -80,7 +80,7 @@ func TestExemptions(t *testing.T) {
 		{"ann", "right", nil, nil},
 		{"", "right", nil, ErrBusy},
 	} {
-		_, err := f.Attempt(ip, Credentials{User: step.user, Password: step.password}).Try(Hash, func() error { return step.outcome })
+		_, err := f.Attempt(ip, Credentials{User: step.user, Password: step.password}).Try(CostHash, func() error { return step.outcome })
 		if !errors.Is(err, step.want) {
 			t.Errorf("attempt %d, of %q: got %v, want %v", i, step.user, err, step.want)
 		}
@@ -88,7 +88,7 @@ func TestExemptions(t *testing.T) {
 	// An attacker that invents a name for each guess cannot use up the exemptions for retries.
 	checked := 0
 	for i := range 100 {
-		_, err := f.Attempt(ip, Credentials{User: fmt.Sprint("x", i)}).Try(Hash, func() error { return ErrDenied })
+		_, err := f.Attempt(ip, Credentials{User: fmt.Sprint("x", i)}).Try(CostHash, func() error { return ErrDenied })
 		if err == ErrDenied {
 			checked++
 		}
@@ -97,7 +97,7 @@ func TestExemptions(t *testing.T) {
 		t.Errorf("%d guesses with made-up names were checked", checked)
 	}
 	for i := range 2 {
-		_, err := f.Attempt(ip, Credentials{User: "bob", Password: "other"}).Try(Hash, func() error { return nil })
+		_, err := f.Attempt(ip, Credentials{User: "bob", Password: "other"}).Try(CostHash, func() error { return nil })
 		if (err == nil) != (i == 1) {
 			t.Errorf("attempt %d of a legitimate user: %v", i, err)
 		}
@@ -113,13 +113,13 @@ func TestTry(t *testing.T) {
 		cost    Cost
 		more    int // attempts checked in the second round
 	}{
-		{"right", nil, Hash, guessBurst},
-		{"wrong", ErrDenied, Hash, 0},
-		{"unchecked", ErrBusy, Hash, guessBurst},
-		{"free", ErrDenied, Free, 2 * guessBurst},
+		{"right", nil, CostHash, guessBurst},
+		{"wrong", ErrDenied, CostHash, 0},
+		{"unchecked", ErrBusy, CostHash, guessBurst},
+		{"free", ErrDenied, CostFree, 2 * guessBurst},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			f := NewFailures()
+			f := NewLimiter()
 			// try runs concurrent attempts and returns how many were checked.
 			try := func() int {
 				var checked atomic.Int64
@@ -147,7 +147,7 @@ func TestTry(t *testing.T) {
 				return int(checked.Load())
 			}
 			first := guessBurst
-			if tt.cost == Free {
+			if tt.cost == CostFree {
 				first = 2 * guessBurst
 			}
 			start := time.Now()
@@ -168,10 +168,10 @@ func TestTry(t *testing.T) {
 // address log in at once, and the attacked user logs in on retry.
 func TestClearTextGuesses(t *testing.T) {
 	const ip = "192.0.2.1"
-	f := NewFailures()
+	f := NewLimiter()
 	f.key = [32]byte{} // makes counter collisions deterministic
 	try := func(ip, user, password string, outcome error) error {
-		_, err := f.Attempt(ip, Credentials{User: user, Password: password}).Try(Guess, func() error { return outcome })
+		_, err := f.Attempt(ip, Credentials{User: user, Password: password}).Try(CostGuess, func() error { return outcome })
 		return err
 	}
 	start, checked := time.Now(), 0
@@ -205,8 +205,8 @@ func TestClearTextGuesses(t *testing.T) {
 }
 
 func TestSuccessLeavesNothing(t *testing.T) {
-	f := NewFailures()
-	if _, err := f.Attempt("192.0.2.1", Credentials{}).Try(Hash, func() error { return nil }); err != nil || len(f.addresses) > 0 {
+	f := NewLimiter()
+	if _, err := f.Attempt("192.0.2.1", Credentials{}).Try(CostHash, func() error { return nil }); err != nil || len(f.addresses) > 0 {
 		t.Errorf("%v, %d addresses are remembered", err, len(f.addresses))
 	}
 }
@@ -230,14 +230,14 @@ func TestNetwork(t *testing.T) {
 }
 
 func TestFailuresAreBounded(t *testing.T) {
-	f := NewFailures()
+	f := NewLimiter()
 	now := time.Now()
 	for range guessBurst {
 		guess(f, "192.0.2.1", now)
-		f.Failed("192.0.2.1", now)
+		f.RecordFailure("192.0.2.1", now)
 	}
 	for i := range 4 * maxAddresses {
-		f.Failed(fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255), now)
+		f.RecordFailure(fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255), now)
 	}
 	if len(f.addresses) > maxAddresses {
 		t.Errorf("%d addresses", len(f.addresses))

@@ -40,7 +40,7 @@ func TestBesides(t *testing.T) {
 		{"unlisted user", list, auth.Credentials{User: "b", Password: "p"}, "", "", false, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			b := auth.NewBesides(extra, tt.base)
+			b := auth.NewOverlay(extra, tt.base)
 			id, err := b.Authenticate(tt.creds)
 			if admitted := err == nil; admitted != tt.admitted {
 				t.Fatalf("got %v, %v", id, err)
@@ -63,19 +63,19 @@ func TestBesidesChange(t *testing.T) {
 	extra := newUsers(t, auth.Config{Users: []auth.User{{Name: "sys", Password: "s", Account: "$SYS"}}})
 	other := newUsers(t, auth.Config{Users: []auth.User{{Name: "sys", Password: "new", Account: "$SYS"}}})
 	list := newUsers(t, auth.Config{Users: []auth.User{{Name: "a", Password: "p"}, {Name: "e", Password: "p", Account: "E"}}})
-	open, closed := auth.NewBesides(extra, nil), auth.NewBesides(extra, list)
+	open, closed := auth.NewOverlay(extra, nil), auth.NewOverlay(extra, list)
 	system, _ := open.Authenticate(auth.Credentials{User: "sys", Password: "s"})
 	guest, _ := open.Authenticate(auth.Credentials{User: "x"})
 	a, _ := list.Authenticate(auth.Credentials{User: "a", Password: "p"})
 	elsewhere, _ := list.Authenticate(auth.Credentials{User: "e", Password: "p"})
 	for _, tt := range []struct {
 		name string
-		now  *auth.Besides
+		now  *auth.Overlay
 		id   *auth.Identity
 		stay bool
 	}{
 		{"system", closed, system, true},
-		{"system with a new password", auth.NewBesides(other, nil), system, false},
+		{"system with a new password", auth.NewOverlay(other, nil), system, false},
 		{"a guest", closed, guest, false},
 		{"a client from before authentication", open, nil, true},
 		{"the same when users are required", closed, nil, false},

@@ -153,22 +153,22 @@ func (h *hasher) acquire(suspect func() bool) (batch int, release func(), err er
 
 // cost returns the cost of calling verify with these arguments.
 func (v *verifier) cost(name string, secret *string, presented string) Cost {
-	against, cost := v.decoy, Hash
+	against, cost := v.decoy, CostHash
 	switch {
 	case secret != nil && IsHash(*secret):
 		against = *secret
 	case against == "" && name == "":
-		return Free
+		return CostFree
 	case against == "", secret != nil && equal(*secret, presented):
-		against, cost = "", Guess
+		against, cost = "", CostGuess
 	}
 	h := v.hasher.Load()
 	id := h.cacheKey(against, name, presented)
 	if h.inFlight.has(id) {
-		return Free
+		return CostFree
 	}
 	if _, known := h.cached(id); known {
-		return Free
+		return CostFree
 	}
 	return cost
 }

@@ -35,20 +35,20 @@ func TestUnknownUsersCostTheSame(t *testing.T) {
 	for _, c := range []Credentials{
 		{User: "plain", Password: "x"}, {User: "hashed", Password: "x"}, {User: "eve", Password: "x"}, {User: "mallory", Password: "x"}, {User: "hashed", Password: "s"},
 	} {
-		if u.Cost(c) == Free {
+		if u.Cost(c) == CostFree {
 			t.Errorf("%s: costs nothing", c.User)
 		}
 		if _, err := u.Authenticate(c); (err == nil) != (c.Password == "s") {
 			t.Errorf("%s: %v", c.User, err)
 		}
-		if u.Cost(c) != Free {
+		if u.Cost(c) != CostFree {
 			t.Errorf("%s: the result is not cached", c.User)
 		}
 	}
-	if u.Cost(Credentials{User: "plain", Password: "p"}) == Hash {
+	if u.Cost(Credentials{User: "plain", Password: "p"}) == CostHash {
 		t.Error("a password in clear needs a hash")
 	}
-	if mustUsers(t, Config{Users: []User{{Name: "plain"}}}).Cost(Credentials{User: "eve"}) == Hash {
+	if mustUsers(t, Config{Users: []User{{Name: "plain"}}}).Cost(Credentials{User: "eve"}) == CostHash {
 		t.Error("a hash is needed although none is configured")
 	}
 }
@@ -93,7 +93,7 @@ func TestOneHashForMany(t *testing.T) {
 	for range cap(h.running) {
 		h.running <- struct{}{} // blocks the first attempt
 	}
-	f := NewFailures()
+	f := NewLimiter()
 	var group sync.WaitGroup
 	try := func() {
 		group.Go(func() {
@@ -107,7 +107,7 @@ func TestOneHashForMany(t *testing.T) {
 		})
 	}
 	try()
-	for deadline := time.Now().Add(10 * time.Second); u.Cost(c) != Free; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Second); u.Cost(c) != CostFree; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("others would cost a hash as well")
 		}
@@ -169,21 +169,21 @@ func TestInherit(t *testing.T) {
 	one := func(name string) Config { return Config{Users: []User{{Name: name, Password: hashed}}} }
 	bob := Credentials{User: "bob", Password: "p"}
 	old := mustUsers(t, one("bob"))
-	if _, err := old.Authenticate(bob); err != nil || old.Cost(bob) != Free {
+	if _, err := old.Authenticate(bob); err != nil || old.Cost(bob) != CostFree {
 		t.Fatalf("it costs a hash again, %v", err)
 	}
 	again := mustUsers(t, one("bob"))
-	if again.Cost(bob) == Free {
+	if again.Cost(bob) == CostFree {
 		t.Fatal("a new cache is not empty")
 	}
 	again.Inherit(old)
-	if _, err := again.Authenticate(bob); err != nil || again.Cost(bob) != Free {
+	if _, err := again.Authenticate(bob); err != nil || again.Cost(bob) != CostFree {
 		t.Errorf("it costs a hash again, %v", err)
 	}
-	beside := NewBesides(mustUsers(t, one("eve")), again)
-	next := NewBesides(mustUsers(t, one("eve")), mustUsers(t, one("bob")))
+	beside := NewOverlay(mustUsers(t, one("eve")), again)
+	next := NewOverlay(mustUsers(t, one("eve")), mustUsers(t, one("bob")))
 	next.Inherit(beside)
-	if next.Cost(bob) != Free {
+	if next.Cost(bob) != CostFree {
 		t.Error("the overlay did not inherit the cache")
 	}
 	gone := mustUsers(t, one("eve"))

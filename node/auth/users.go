@@ -175,20 +175,20 @@ func (u *Users) Cost(c Credentials) Cost {
 	case u.single != nil:
 		return u.passwords.cost(c.User, &u.single.user.Password, c.Password)
 	case c.NKey != "":
-		return Free
+		return CostFree
 	case u.anonymous != nil && c.Empty():
-		return Free
+		return CostFree
 	case u.mapping && c.Certificate == nil:
-		return Free
+		return CostFree
 	case u.mapping:
 		e := u.certificateUser(c.Certificate, connectionOf(c))
 		if e == nil {
-			return Free
+			return CostFree
 		}
-		if u.passwords.cost(e.user.Name, &e.user.Password, c.Password) == Free {
-			return Free
+		if u.passwords.cost(e.user.Name, &e.user.Password, c.Password) == CostFree {
+			return CostFree
 		}
-		return Hash // a per-user limit would not work, because the client can send any user name
+		return CostHash // a per-user limit would not work, because the client can send any user name
 	}
 	return u.passwords.cost(c.User, secretOf(u.names[c.User]), c.Password)
 }

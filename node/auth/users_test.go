@@ -131,7 +131,7 @@ func TestAuthenticate(t *testing.T) {
 				case err != nil && !errors.Is(err, ErrDenied):
 					t.Fatalf("error %v reveals the reason", err)
 				}
-				if u.Cost(tt.creds) != Free {
+				if u.Cost(tt.creds) != CostFree {
 					t.Error("the result is not cached")
 				}
 			}

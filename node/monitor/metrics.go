@@ -245,7 +245,7 @@ func (s *samples) gossip(n *node.Node) {
 	s.gauge("gossip_stuck", "Whether gossip has stopped or hangs. If so, restart the node.", boolValue(h.Stuck || h.Stopped))
 	s.gauge("gossip_stream_only_members", "Members that UDP does not reach.", float64(h.StreamOnly))
 	s.counter("gossip_refused_total", "Packets and streams that were not gossip of this cluster.", float64(h.Refused))
-	s.counter("gossip_repairs_total", "Repairs of the member list.", float64(h.Drift))
+	s.counter("gossip_repairs_total", "Repairs of the member list.", float64(h.Repairs))
 	s.gauge("degraded_pairs", "Pairs of live members that report a missing route.", float64(len(n.Degraded())))
 	s.gauge("drifting_settings", "Groups of settings in which members differ.", float64(len(n.Drift())))
 
@@ -253,10 +253,10 @@ func (s *samples) gossip(n *node.Node) {
 	latest := make(map[string]membership.Member)
 	for _, m := range cluster.Members() {
 		name := m.Name
-		if other, ok := latest[name]; ok && m.Nameless && other.Gossip != m.Gossip {
+		if other, ok := latest[name]; ok && m.GeneratedName && other.Gossip != m.Gossip {
 			name += " at " + m.Gossip // two hosts may have the same name
 		}
-		if known, ok := latest[name]; !ok || m.Lives() && !known.Lives() || m.Lives() == known.Lives() && m.Since.After(known.Since) {
+		if known, ok := latest[name]; !ok || m.IsLive() && !known.IsLive() || m.IsLive() == known.IsLive() && m.Since.After(known.Since) {
 			latest[name] = m
 		}
 	}

@@ -244,11 +244,11 @@ func TestAuthRequired(t *testing.T) {
 	}{
 		{"a user", users(auth.Config{User: "u", Password: "p"}), "true"},
 		{"users with a default user", users(auth.Config{Users: list, NoAuthUser: "u"}), "true"},
-		{"a system user on an open server", auth.NewBesides(system, nil), "<nil>"},
+		{"a system user on an open server", auth.NewOverlay(system, nil), "<nil>"},
 		{"a system user, and guests", users(auth.Config{Users: []auth.User{
 			{Name: "admin", Password: "a", Account: node.SystemAccount}, {Name: node.GlobalAccount},
 		}, NoAuthUser: node.GlobalAccount}), "<nil>"},
-		{"a system user, and users", auth.NewBesides(system, users(auth.Config{Users: list})), "true"},
+		{"a system user, and users", auth.NewOverlay(system, users(auth.Config{Users: list})), "true"},
 	} {
 		w := startNode(t, node.Options{Authenticator: tt.authenticator})
 		if got := fmt.Sprint(w.get("/varz")["auth_required"]); got != tt.want {
