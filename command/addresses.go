@@ -60,9 +60,9 @@ func listenError(err error, hostFlag, portFlag, host string, port int) error {
 		if portFlag == "--cluster" {
 			example = clusterExample
 		}
-		return fmt.Errorf("%s: %d is in use on %s, stop what listens there or take another port%s", portFlag, port, host, example)
+		return fmt.Errorf("%s: %d is in use on %s, stop the program that uses it or choose another port%s", portFlag, port, host, example)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("%s: %d needs privileges, take a port above 1023", portFlag, port)
+		return fmt.Errorf("%s: %d needs privileges, choose a port above 1023", portFlag, port)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return fmt.Errorf("%s: %s is not an address of this machine", hostFlag, host)
 	case errors.As(err, &dns) && hostFlag == "--cluster" && !strings.Contains(host, "."):

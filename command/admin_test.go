@@ -151,7 +151,7 @@ func TestMembersMissing(t *testing.T) {
 		t.Errorf("with --json: status %d\n%s", status, stdout)
 	}
 	startMember(t, "b", []*server{a})
-	eventually(t, "another one has its place", func() bool {
+	eventually(t, "a new server replaces b", func() bool {
 		status, stdout, _ := members()
 		return status == 0 && strings.Count(stdout, " active ") == 2
 	})
@@ -166,7 +166,7 @@ func TestMembersWithoutRoute(t *testing.T) {
 	nobody := l.Addr().String()
 	l.Close()
 	s := startServer(t, "--cluster", "nats://127.0.0.1:-1", "--routes", "nats://"+nobody)
-	eventually(t, "the one of routes is missing", func() bool {
+	eventually(t, "the configured route is missing", func() bool {
 		status, stdout, stderr := runCommand("", "members", "--node", s.port())
 		return status == 1 && stderr == "shoal: 1 server is missing: "+nobody+"\n" && strings.Contains(stdout, " no route ")
 	})
@@ -217,17 +217,17 @@ func TestDrainCommand(t *testing.T) {
 	a, b := servers[0], servers[1]
 	stay, leave := connect(t, a, "x"), connect(t, b, "x")
 	address := strings.TrimPrefix(b.url(), "nats://")
-	if got := a.admin("drain", "b", "--wait"); got != "b has no clients any more, shoal undrain b takes it back\n" {
+	if got := a.admin("drain", "b", "--wait"); got != "b has no clients left; shoal undrain b reverses this\n" {
 		t.Errorf("drain says %q", got)
 	}
 	if info := leave.await(`"ldm":true`); strings.Contains(info, `"`+address+`"`) {
-		t.Errorf("the client is told to come back: %s", info)
+		t.Errorf("the server still advertises itself: %s", info)
 	}
 	leave.awaitEnd()
 	for info := stay.await("INFO"); strings.Contains(info, `"`+address+`"`); {
 		info = stay.await("INFO")
 	}
-	if status, body := fetch(t, b.urls.Monitoring[0]+"/healthz"); status != http.StatusServiceUnavailable || !strings.Contains(body, "drains") {
+	if status, body := fetch(t, b.urls.Monitoring[0]+"/healthz"); status != http.StatusServiceUnavailable || !strings.Contains(body, "is draining") {
 		t.Errorf("/healthz says %d %s", status, body)
 	}
 	// A new client falls back to the next server.
@@ -239,7 +239,7 @@ func TestDrainCommand(t *testing.T) {
 		t.Errorf("a second one: %q", got)
 	}
 	eventually(t, "everybody knows", func() bool { return strings.Contains(servers[2].admin("members"), "draining") })
-	if got := servers[2].admin("undrain", "b"); got != "b takes clients again\n" {
+	if got := servers[2].admin("undrain", "b"); got != "b accepts clients again\n" {
 		t.Errorf("undrain says %q", got)
 	}
 	for info := stay.await("INFO"); !strings.Contains(info, `"`+address+`"`); {
@@ -286,7 +286,7 @@ func TestJoinAndLeaveCommands(t *testing.T) {
 	if got := a.adminError("leave", "nobody"); !strings.Contains(got, "nobody") {
 		t.Errorf("leave: %q", got)
 	}
-	if got := a.admin("leave", "b"); got != "b leaves, and sends its 1 client elsewhere\n" {
+	if got := a.admin("leave", "b"); got != "b is leaving and moving its 1 client to other servers\n" {
 		t.Errorf("leave says %q", got)
 	}
 	c.awaitEnd()
@@ -296,7 +296,7 @@ func TestJoinAndLeaveCommands(t *testing.T) {
 	if exists(socket) {
 		t.Error("the socket is still there")
 	}
-	if got := a.admin("leave", "--now"); !strings.HasPrefix(got, "a stops") {
+	if got := a.admin("leave", "--now"); !strings.HasPrefix(got, "a is stopping") {
 		t.Errorf("leave says %q", got)
 	}
 	if status := a.wait(); status != 0 {
@@ -340,7 +340,7 @@ func TestKeysCommands(t *testing.T) {
 	}
 	c := startMember(t, "c", []*server{a}, "--gossip_key", next)
 	eventually(t, "a server with the new key joins", func() bool { return len(c.routes()) == 2 })
-	if got := a.adminError("keys", "install", strings.TrimSpace(readFile(t, old))); !strings.Contains(got, "everybody on this machine") {
+	if got := a.adminError("keys", "install", strings.TrimSpace(readFile(t, old))); !strings.Contains(got, "other users can see arguments") {
 		t.Errorf("install: %q", got)
 	}
 	// The servers save their keys, and rotate performs all the steps above.
@@ -354,7 +354,7 @@ func TestKeysCommands(t *testing.T) {
 	if kept() != readFile(t, next) {
 		t.Errorf("the file of the keys has %d bytes", len(kept()))
 	}
-	eventually(t, "all know all", func() bool {
+	eventually(t, "all servers know each other", func() bool {
 		return strings.Contains(a.admin("keys", "list"), "3 of 3") && strings.Contains(b.admin("keys", "list"), "3 of 3")
 	})
 	if got := a.adminError("keys", "rotate"); !strings.Contains(got, "--yes") {

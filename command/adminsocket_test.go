@@ -30,7 +30,7 @@ func TestAdminSocket(t *testing.T) {
 	if status := second.wait(); status != 1 {
 		t.Errorf("status %d", status)
 	}
-	if want := "shoal: --admin_socket: " + path + " belongs to a server that runs, take another path\n"; second.err.String() != want {
+	if want := "shoal: --admin_socket: " + path + " belongs to a running server, choose another path\n"; second.err.String() != want {
 		t.Errorf("got %q", second.err.String())
 	}
 	s.signal(syscall.SIGKILL)
@@ -82,7 +82,7 @@ func TestServerSelection(t *testing.T) {
 	}
 	open := startServer(t)
 	eventually(t, "a directory of others is refused", func() bool {
-		return strings.Contains(open.err.String(), "is not a directory of this user alone")
+		return strings.Contains(open.err.String(), "is not a private directory of this user")
 	})
 }
 
@@ -123,11 +123,11 @@ func TestForeignAdminDir(t *testing.T) {
 	}
 	for _, where := range [][]string{{"--node", "4222"}, {"--node", socket}, nil} {
 		status, _, stderr := runCommand("", append([]string{"keys", "install", file}, where...)...)
-		if status != 1 || !strings.Contains(stderr, dir+" is not a directory of this user alone") {
+		if status != 1 || !strings.Contains(stderr, dir+" is not a private directory of this user") {
 			t.Errorf("%v: status %d, %s", where, status, stderr)
 		}
 	}
 	if n := requests.Load(); n > 0 {
-		t.Errorf("he was told %d times", n)
+		t.Errorf("the impostor received %d requests", n)
 	}
 }

@@ -156,7 +156,7 @@ func TestSubSurvivesRestart(t *testing.T) {
 	_, port, _ := net.SplitHostPort(strings.TrimPrefix(first.url(), "nats://"))
 	second := startProcess(t, "-a", "127.0.0.1", "-p", port)
 	second.waitFor("Server is ready")
-	sub.waitFor("Connected again, to " + first.url())
+	sub.waitFor("Reconnected to " + first.url())
 	mustRun(t, "", "pub", "a", "x", "-s", first.url())
 	if status := sub.wait(); status != 0 || sub.out.String() != "x\n" {
 		t.Errorf("status %d, %q", status, sub.out.String())
@@ -183,7 +183,7 @@ func TestClientLimits(t *testing.T) {
 func TestPubWithoutHeaderSupport(t *testing.T) {
 	s := startServer(t, "--no_header_support")
 	status, _, stderr := runCommand("", "pub", "a", "b", "-H", "k:v", "-s", s.url())
-	if want := "shoal: -H: this server has no headers\n"; status != 1 || stderr != want {
+	if want := "shoal: -H: this server does not support headers\n"; status != 1 || stderr != want {
 		t.Errorf("status %d, %q, want %q", status, stderr, want)
 	}
 }
@@ -223,7 +223,7 @@ func TestConnectErrors(t *testing.T) {
 		{"nats://" + refused, "20s", "nats://" + refused + ": connection refused; is a server running there?"},
 		{"nats://bob:pw@" + refused, "20s", "nats://" + refused + ": connection refused; is a server running there?"},
 		{silent, "150ms", silent + ": connected, but got no greeting within 150ms"},
-		{stranger, "20s", stranger + ": what answers there is not a NATS server"},
+		{stranger, "20s", stranger + ": the peer is not a NATS server"},
 	} {
 		status, _, stderr := runCommand("", "pub", "a", "b", "-s", tt.server, "--timeout", tt.timeout)
 		if want := "shoal: cannot connect to " + tt.want + "\n"; status != 1 || stderr != want {

@@ -196,7 +196,7 @@ func TestLameDuck(t *testing.T) {
 	}
 	address := strings.TrimPrefix(duck.url(), "nats://")
 	if info := leave.await(`"ldm":true`); strings.Contains(info, `"`+address+`"`) {
-		t.Errorf("the client is told to come back: %s", info)
+		t.Errorf("the server still advertises itself: %s", info)
 	}
 	for info := stay.await("INFO"); strings.Contains(info, `"`+address+`"`); {
 		info = stay.await("INFO")
@@ -209,8 +209,8 @@ func TestLameDuck(t *testing.T) {
 	duck.signal(syscall.SIGTERM)
 	eventually(t, "the second signals are ignored", func() bool {
 		log := duck.err.String()
-		return strings.Contains(log, "Ignored the signal: the lame duck is under way already") &&
-			strings.Contains(log, "Ignored the signal: the lame duck ends the server, or an interrupt at once")
+		return strings.Contains(log, "Ignored the signal: the server is already in lame duck mode") &&
+			strings.Contains(log, "Ignored the signal: lame duck mode will stop the server; an interrupt stops it immediately")
 	})
 	leave.awaitEnd()
 	if took := time.Since(began); took < 700*time.Millisecond {

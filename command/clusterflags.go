@@ -24,42 +24,42 @@ func clusterFlags(s *settings) []cli.Flag {
 	o, c := &s.Node, &s.Node.Cluster
 	return []cli.Flag{
 		&cli.GenericFlag{Category: categoryCluster, Name: "cluster", Aliases: []string{"cluster_listen"},
-			Usage: "listen for other servers on this `URL`, nats://user:password@host:6222, where port -1 is any free " +
-				"one; other servers must give user and password",
+			Usage: "listen for other servers on this `URL`, as in nats://user:password@host:6222; they must present the user and " +
+				"password; port -1 picks a free port",
 			Value: clusterValue{c}},
 		&cli.StringFlag{Category: categoryCluster, Name: "cluster_pass_file",
-			Usage: "`FILE` with the password of the cluster, the same on all servers; one is made if there is none, and " +
-				"shoal invite tells the others",
+			Usage: "`FILE` with the password that all servers share; it is created if missing, and shoal invite passes the " +
+				"password on",
 			Value: s.ClusterPassFile, Destination: &s.ClusterPassFile},
 		&cli.StringFlag{Category: categoryCluster, Name: "invite",
-			Usage: "join the cluster whose shoal invite has printed this `TOKEN`; or the name of a file that has it, or - for " +
+			Usage: "join a cluster with a `TOKEN` from shoal invite; also accepts a file name, or - for " +
 				"standard input [$" + secrets.InviteVariable + "]",
 			Destination: &s.invite},
 		&cli.GenericFlag{Category: categoryCluster, Name: "routes",
-			Usage: "join the servers with these cluster `URLS`, separated by commas; one that runs is enough",
+			Usage: "connect to these cluster `URLS`, separated by commas; one running server is enough",
 			Value: routesValue{&c.Routes, new(bool)}},
 		&cli.StringFlag{Category: categoryCluster, Name: "cluster_name",
-			Usage: "`NAME` of the cluster", DefaultText: "that of the others", Value: c.Name, Destination: &c.Name},
+			Usage: "`NAME` of the cluster", DefaultText: "adopted from other servers", Value: c.Name, Destination: &c.Name},
 		&cli.StringFlag{Category: categoryCluster, Name: "cluster_advertise",
-			Usage: "tell other servers this `HOST:PORT` instead", Value: c.Advertise, Destination: &c.Advertise},
+			Usage: "advertise this `HOST:PORT` to other servers", Value: c.Advertise, Destination: &c.Advertise},
 		&cli.BoolFlag{Category: categoryCluster, Name: "no_advertise",
-			Usage: "do not tell clients of other servers", Value: c.NoAdvertise, Destination: &c.NoAdvertise},
+			Usage: "do not advertise other servers to clients", Value: c.NoAdvertise, Destination: &c.NoAdvertise},
 		&cli.GenericFlag{Category: categoryCluster, Name: "connect_retries",
-			Usage: "attempts to find a lost server again that --routes does not name, `N`", DefaultText: "no limit",
+			Usage: "reconnect attempts for a lost server that is not in --routes, `N`", DefaultText: "no limit",
 			Value: cmdline.Int(&c.ConnectRetries, 0, math.MaxInt32)},
 		&cli.GenericFlag{Category: categoryCluster, Name: "pool_size",
-			Usage: "connections to each server that has several as well, `N`", DefaultText: "one",
+			Usage: "connections to each server that also uses a pool, `N`", DefaultText: "one",
 			Value: cmdline.Int(&c.PoolSize, 0, math.MaxInt32)},
 		&cli.StringFlag{Category: categoryCluster, Name: "compression",
-			Usage: "how messages to other servers are compressed: off, accept, s2_auto, s2_uncompressed, s2_fast, " +
-				"s2_better or s2_best, `MODE`", Value: c.Compression, Destination: &c.Compression},
+			Usage: "compression between servers: off, accept, s2_auto, s2_uncompressed, s2_fast, s2_better or s2_best, `MODE`",
+			Value: c.Compression, Destination: &c.Compression},
 		&cli.GenericFlag{Category: categoryCluster, Name: "ready_timeout",
-			Usage: "`TIME` to learn what the others subscribe to before the first client is served",
+			Usage: "maximum `TIME` to wait for the subscriptions of other servers before accepting clients",
 			Value: cmdline.Duration(&c.ReadyTimeout)},
 		&cli.GenericFlag{Category: categoryCluster, Name: "lame_duck_duration",
-			Usage: "`TIME` that a lame duck takes at most", Value: cmdline.Duration(&o.LameDuckDuration)},
+			Usage: "maximum `TIME` in lame duck mode", Value: cmdline.Duration(&o.LameDuckDuration)},
 		&cli.GenericFlag{Category: categoryCluster, Name: "lame_duck_grace_period",
-			Usage: "`TIME` of it in which clients may leave by themselves", DefaultText: node.DefaultLameDuckGrace.String(),
+			Usage: "`TIME` before lame duck mode starts to close connections", DefaultText: node.DefaultLameDuckGrace.String(),
 			Value: cmdline.Duration(&o.LameDuckGrace)},
 	}
 }
@@ -73,7 +73,7 @@ func (v clusterValue) Set(text string) error {
 	case err == nil && port > 0:
 		return fmt.Errorf("%s is a port, write nats://:%s", text, text)
 	case slices.Contains([]string{"0", "off", "no", "none", "false"}, text):
-		return errors.New("takes a URL, leave it out for a server that stays alone")
+		return errors.New("takes a URL, leave it out for a standalone server")
 	case slices.Contains([]string{"on", "yes", "true"}, text):
 		return fmt.Errorf("takes a URL, write nats://:%d", node.DefaultClusterPort)
 	}
@@ -92,7 +92,7 @@ func (v clusterValue) Set(text string) error {
 			return fmt.Errorf("%s: needs both a user and a password before the @, or neither", config.ShownURL(text))
 		case auth.CheckSecret(c.Password) != nil:
 			return fmt.Errorf("%s: the password looks like a bcrypt hash but is damaged, "+
-				"quote it so that the shell leaves its $ alone", config.ShownURL(text))
+				"quote it so that the shell does not expand $", config.ShownURL(text))
 		}
 	}
 	if c.Host = u.Hostname(); c.Host == "" {

@@ -70,7 +70,7 @@ func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err erro
 	if _, err := os.Stat(file); errors.Is(err, os.ErrNotExist) {
 		switch {
 		case mayBePassword(file):
-			return errors.New("takes the name of a file, and there is none of this name; to have it made, write ./ before the name")
+			return errors.New("takes the name of a file, but this file does not exist; to create it, write ./ before the name")
 		case s.test:
 			c.Password = fresh
 			return nil
@@ -80,10 +80,10 @@ func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err erro
 			return err
 		}
 		if made {
-			log.Info("Wrote the password of the cluster to a new file, shoal invite tells other servers", "file", file)
+			log.Info("Wrote the cluster password to a new file; use shoal invite to add servers", "file", file)
 		}
 	}
-	if c.Password, err = secrets.ReadFile(file, "the password of the cluster", log); err != nil {
+	if c.Password, err = secrets.ReadFile(file, "the cluster password", log); err != nil {
 		return err
 	}
 	if err := auth.CheckSecret(c.Password); err != nil {
@@ -108,7 +108,7 @@ func (s *settings) invitation() (i *secrets.Invitation, source string, err error
 	}
 	if value == "" {
 		// An unset variable in a script must not start a separate cluster.
-		return nil, source, errors.New("is empty, unset it to start a cluster of its own")
+		return nil, source, errors.New("is empty, unset it to start a new cluster")
 	}
 	token := secrets.FindToken(value)
 	if !config.IsInvitation(token) {
@@ -144,11 +144,11 @@ func (s *settings) applyInvitation(i *secrets.Invitation) error {
 	c := &s.Node.Cluster
 	switch {
 	case c.Password != "" && c.Password != i.Password && s.ClusterPassFile != "":
-		return fmt.Errorf("is for a cluster with another password than that in %s, remove that file to change to it", s.ClusterPassFile)
+		return fmt.Errorf("is for a cluster whose password differs from the one in %s, remove that file to join it", s.ClusterPassFile)
 	case c.Password != "" && c.Password != i.Password:
-		return errors.New("is for a cluster with another password than --cluster has, leave one of them out")
+		return errors.New("is for a cluster whose password differs from --cluster, leave one of them out")
 	case c.User != "" && c.User != i.User:
-		return errors.New("is for a cluster with another user than --cluster names, leave one of them out")
+		return errors.New("is for a cluster whose user differs from --cluster, leave one of them out")
 	case c.Name != "" && i.Cluster != "" && c.Name != i.Cluster:
 		return fmt.Errorf("is for the cluster %q, and --cluster_name is %q, leave one of them out", i.Cluster, c.Name)
 	}

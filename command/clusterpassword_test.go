@@ -77,8 +77,8 @@ func TestPrepareCluster(t *testing.T) {
 		args []string
 		want string
 	}{
-		{"", []string{"--invite", token, "--cluster", "nats://u:other@h:7"}, "invite: is for a cluster with another password than --cluster"},
-		{"", []string{"--invite", token, "--cluster", "nats://v@h:7"}, "invite: is for a cluster with another user than --cluster names"},
+		{"", []string{"--invite", token, "--cluster", "nats://u:other@h:7"}, "invite: is for a cluster whose password differs from --cluster"},
+		{"", []string{"--invite", token, "--cluster", "nats://v@h:7"}, "invite: is for a cluster whose user differs from --cluster"},
 		{"", []string{"--invite", token, "--cluster_name", "west"}, `invite: is for the cluster "east", and --cluster_name is "west"`},
 		{`cluster { authorization { user: u, password: x } }`, []string{"--cluster_pass_file", password}, "cluster_pass_file: --cluster has a password as well"},
 	} {
@@ -89,7 +89,7 @@ func TestPrepareCluster(t *testing.T) {
 	if err := os.WriteFile(password, []byte("another"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := preparedCluster(t, "", "--invite", token, "--cluster_pass_file", password); err == nil || !strings.Contains(err.Error(), "than that in "+password) {
+	if _, err := preparedCluster(t, "", "--invite", token, "--cluster_pass_file", password); err == nil || !strings.Contains(err.Error(), "differs from the one in "+password) {
 		t.Errorf("an invitation beside a file with another password: %v", err)
 	}
 }

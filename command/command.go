@@ -70,7 +70,7 @@ func newApp(args []string, std console.Streams) *cli.App {
 				return errors.New("--config: is empty, leave it out to run without a file")
 			}
 			if c.IsSet("invite") && settings.invite == "" {
-				return errors.New("--invite: is empty, leave it out to start a cluster of its own")
+				return errors.New("--invite: is empty, leave it out to start a new cluster")
 			}
 			for _, name := range c.LocalFlagNames() {
 				// A misplaced token would leak as a server name or a file name.
@@ -81,7 +81,7 @@ func newApp(args []string, std console.Streams) *cli.App {
 			for _, secret := range []string{"user", "pass", "auth", "cluster_pass_file"} {
 				// An unset variable in a script must not open the server to everybody.
 				if c.IsSet(secret) && c.String(secret) == "" {
-					return fmt.Errorf("--%s: is empty, leave it out to admit everybody", secret)
+					return fmt.Errorf("--%s: is empty, leave it out to run without authentication", secret)
 				}
 			}
 			return start(c.Context, settings, args[1:], std)

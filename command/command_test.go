@@ -150,7 +150,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatal("waited in vain: " + what)
+			t.Fatal("timed out waiting until: " + what)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestConnLimiter(t *testing.T) {
 	want := func(i int, state http.ConnState, surplus net.Conn) {
 		t.Helper()
 		if got := c.update(conns[i], state); got != surplus {
-			t.Errorf("when %d becomes %v, the wrong one goes, or none", i, state)
+			t.Errorf("when %d becomes %v, the wrong connection is closed, or none", i, state)
 		}
 	}
 	want(0, http.StateNew, nil)
@@ -61,11 +61,11 @@ func TestConnLimiterIsFair(t *testing.T) {
 		surplus := c.update(v, http.StateNew)
 		c.update(v, http.StateActive)
 		if greedy = append(greedy, v); len(greedy) > 3 && surplus != greedy[len(greedy)-3] {
-			t.Fatalf("connection %d: the wrong one goes", len(greedy))
+			t.Fatalf("connection %d: the wrong connection is closed", len(greedy))
 		}
 	}
 	if c.conns[honest].host == "" || c.conns[busy].host == "" {
-		t.Error("somebody with few connections has lost one")
+		t.Error("a host with few connections has lost one")
 	}
 }
 
@@ -82,7 +82,7 @@ func TestConnLimiterProtectsNewConnections(t *testing.T) {
 	c.update(&fakeConn{address: "::1"}, http.StateNew)
 	for _, v := range busy {
 		if surplus := c.update(&fakeConn{address: "::1"}, http.StateNew); surplus != v {
-			t.Error("the wrong one goes")
+			t.Error("the wrong connection is closed")
 		}
 	}
 }

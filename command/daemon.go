@@ -128,14 +128,14 @@ func (d *daemon) handleSignal(sig os.Signal) (keepRunning bool) {
 		d.notifier.Reload(func() { d.reload() })
 	case syscall.SIGUSR2:
 		if leaving {
-			d.log.Info("Ignored the signal: the lame duck is under way already")
+			d.log.Info("Ignored the signal: the server is already in lame duck mode")
 		} else if d.phase.CompareAndSwap(phaseServing, phaseLeaving) {
 			d.leave()
 		}
 	case syscall.SIGTERM:
 		// Service managers send SIGTERM right after the lame duck signal.
 		if leaving {
-			d.log.Info("Ignored the signal: the lame duck ends the server, or an interrupt at once")
+			d.log.Info("Ignored the signal: lame duck mode will stop the server; an interrupt stops it immediately")
 		}
 		return leaving
 	default:
@@ -155,7 +155,7 @@ func (d *daemon) leave() {
 		case errors.Is(err, context.DeadlineExceeded):
 			d.log.Warn(shutdownTimeoutWarning)
 		case err != nil:
-			d.log.Error("The lame duck failed", "err", err)
+			d.log.Error("Lame duck mode failed", "err", err)
 		}
 	})
 }

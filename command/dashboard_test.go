@@ -57,7 +57,7 @@ func TestTakenPort(t *testing.T) {
 		}
 	}
 	if err := next(standard, wanted); err == nil || !strings.Contains(err.Error(), "is in use on 127.0.0.1") {
-		t.Errorf("a port that somebody wants, and cannot have: %v", err)
+		t.Errorf("an explicit port that is in use: %v", err)
 	}
 }
 

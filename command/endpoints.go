@@ -103,7 +103,7 @@ func (s *settings) monitorAddress() config.Monitor {
 func (s *settings) checkMonitoring() error {
 	switch {
 	case s.Monitor.HTTPSPort != 0 && s.Monitor.Port != 0:
-		return errors.New("https_port: there is an http_port as well, take one of them")
+		return errors.New("https_port: there is an http_port as well, use only one of them")
 	case s.Monitor.HTTPSPort != 0 && (s.TLS == nil || !s.TLS.HasCertificate()):
 		return errors.New("https_port: it needs the certificate of --tlscert and --tlskey, or of a tls block")
 	}

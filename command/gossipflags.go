@@ -20,23 +20,23 @@ func gossipFlags(s *settings) []cli.Flag {
 	c := &s.Node.Cluster
 	return []cli.Flag{
 		&cli.GenericFlag{Category: categoryCluster, Name: "join",
-			Usage: "find the servers of the cluster through these `ADDRS`, separated by commas: host, host:port or " +
-				"srv://name; one that runs is enough",
+			Usage: "join the cluster through these `ADDRS`, separated by commas: host, host:port or srv://name; one running " +
+				"server is enough",
 			Value: cmdline.JoinAddrs(&c.Join)},
 		&cli.GenericFlag{Category: categoryCluster, Name: "gossip_profile",
-			Usage: "`PROFILE` of the network: local, lan or wan", Value: profileValue{&c.GossipProfile}},
+			Usage: "gossip timing for the network: local, lan or wan, `PROFILE`", Value: profileValue{&c.GossipProfile}},
 		&cli.StringFlag{Category: categoryCluster, Name: "gossip_key",
-			Usage: "encrypt gossip with the keys in this `FILE`, one per line, the first in use, the others understood; " +
-				"shoal keys generate makes one [$" + secrets.GossipKeyVariable + " has keys]",
-			DefaultText: "a key made from the password in --cluster",
+			Usage: "encrypt gossip with the keys in this `FILE`, one per line; the first encrypts, all decrypt; " +
+				"shoal keys generate makes one [$" + secrets.GossipKeyVariable + " holds keys]",
+			DefaultText: "derived from the cluster password",
 			Value:       s.GossipKeyFile, Destination: &s.GossipKeyFile},
 		&cli.BoolFlag{Category: categoryCluster, Name: "insecure_gossip",
-			Usage: "gossip with other machines although there is neither a password in --cluster nor a gossip key",
+			Usage: "allow gossip with other machines without a cluster password or gossip key",
 			Value: c.InsecureGossip, Destination: &c.InsecureGossip},
 		&cli.StringFlag{Category: categoryCluster, Name: "state_dir",
 			Usage: "remember the other servers in this `DIR`, to find them without --join", Value: c.StateDir, Destination: &c.StateDir},
 		&cli.BoolFlag{Category: categoryCluster, Name: "no_gossip",
-			Usage: "find other servers by routes alone", Value: c.NoGossip, Destination: &c.NoGossip},
+			Usage: "disable gossip; discover servers only through routes", Value: c.NoGossip, Destination: &c.NoGossip},
 	}
 }
 
@@ -65,13 +65,12 @@ func (s *settings) gossipKeys(log *slog.Logger) ([][]byte, error) {
 	switch file := s.GossipKeyFile; {
 	case file != "":
 		if s.Node.Cluster.Port == 0 {
-			return nil, errors.New("gossip_key: needs --cluster as well, alone there is nobody to gossip with")
+			return nil, errors.New("gossip_key: needs --cluster as well, a standalone server does not gossip")
 		}
 		var err error
 		if text, err = secrets.ReadRawFile(file, "the gossip keys", log); err != nil {
 			if _, keyErr := secrets.ParseKey(file); keyErr == nil {
-				return nil, errors.New("gossip_key: takes the name of a file, not a key: everybody on this machine may " +
-					"see arguments")
+				return nil, errors.New("gossip_key: takes the name of a file, not a key: other users can see arguments")
 			}
 			return nil, fmt.Errorf("gossip_key: %w", err)
 		}
@@ -94,7 +93,7 @@ func openStateDir(dir string) error {
 		return nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("--state_dir: cannot make %s: %w", dir, console.Cause(err))
+		return fmt.Errorf("--state_dir: cannot create %s: %w", dir, console.Cause(err))
 	}
 	probe, err := os.CreateTemp(dir, ".probe.*")
 	if err != nil {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -29,7 +30,7 @@ var commonFlags = []string{"config", "addr", "port", "user", "pass", "tlscert", 
 func helpCommand(std console.Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "help",
-		Usage:     "tell about a command, or about all flags of the server",
+		Usage:     "show help for a command, or all server flags",
 		ArgsUsage: "[COMMAND|" + allHelp + "]",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
@@ -74,21 +75,21 @@ func serverHelp(app *cli.App, all bool) string {
 	b.WriteString("\nUsage:\n")
 	for _, line := range [][2]string{
 		{"shoal [FLAGS]", "run a server"},
-		{"shoal COMMAND [FLAGS] ARGUMENTS", "talk to a running one"},
+		{"shoal COMMAND [FLAGS] ARGUMENTS", "talk to a running server"},
 	} {
 		entry(&b, line[0], line[1])
 	}
-	b.WriteString("\nCommands (shoal help COMMAND tells more):\n")
+	b.WriteString("\nCommands (shoal help COMMAND shows details):\n")
 	for _, c := range app.Commands {
 		entry(&b, strings.TrimSpace(c.Name+" "+c.ArgsUsage), c.Usage)
 	}
 	if all {
 		helpFlags(&b, app.Flags)
 		b.WriteString("\nOther:\n")
-		entry(&b, "-h, --help", "show the commands and the first flags, --help "+allHelp+" this")
+		entry(&b, "-h, --help", "show commands and common flags; --help "+allHelp+" shows this page")
 		entry(&b, "-v, --version", "show the version")
 	} else {
-		b.WriteString("\nFlags of the server (shoal help " + allHelp + " has the others):\n")
+		b.WriteString("\nCommon server flags (shoal help " + allHelp + " lists every flag):\n")
 		for _, flag := range app.Flags {
 			if slices.Contains(commonFlags, flag.Names()[0]) {
 				flagEntry(&b, flag)
@@ -96,12 +97,12 @@ func serverHelp(app *cli.App, all bool) string {
 		}
 	}
 	b.WriteString("\n")
-	console.Paragraph(&b, "", 0, "Parentheses hold defaults. Flags work with one dash or two. A SIZE is in bytes or "+
+	console.Paragraph(&b, "", 0, "Defaults are in parentheses. Flags work with one dash or two. A SIZE is in bytes or "+
 		"has a unit, as in 64MB; a TIME is like 500ms, 10s or 2m.")
 	return b.String()
 }
 
-// commandHelp returns the text of `shoal COMMAND --help`.
+// commandHelp returns the text of `shoal COMMAND --help`. Each line of the description becomes a paragraph.
 func commandHelp(c *cli.Command) string {
 	var b strings.Builder
 	usage := "shoal " + c.Name
@@ -112,9 +113,9 @@ func commandHelp(c *cli.Command) string {
 		usage += " [FLAGS]"
 	}
 	fmt.Fprintf(&b, "shoal %s: %s\n\nUsage:\n  %s\n", c.Name, c.Usage, usage)
-	if c.Description != "" {
+	for text := range strings.Lines(c.Description) {
 		b.WriteString("\n")
-		console.Paragraph(&b, "", 0, c.Description)
+		console.Paragraph(&b, "", 0, text)
 	}
 	helpFlags(&b, c.Flags)
 	return b.String()
@@ -132,8 +133,8 @@ func helpFlags(b *strings.Builder, flags []cli.Flag) {
 		if !ok || !f.IsVisible() {
 			continue
 		}
-		if f.GetCategory() != category {
-			category = f.GetCategory()
+		if next := cmp.Or(f.GetCategory(), "Flags"); next != category {
+			category = next
 			fmt.Fprintf(b, "\n%s:\n", category)
 		}
 		flagEntry(b, flag)

@@ -70,7 +70,7 @@ func TestHostileHTTP(t *testing.T) {
 			nc.Close()
 		})
 	}
-	eventually(t, "most of the crowd has gone", func() bool { return gone.Load() >= attackers-maxHTTPConnections })
+	eventually(t, "most idle connections are closed", func() bool { return gone.Load() >= attackers-maxHTTPConnections })
 
 	for what, send := range map[string]string{
 		"a long path":    "GET /varz?" + strings.Repeat("x", 1<<20) + " HTTP/1.1\r\nHost: localhost\r\n\r\n",

@@ -19,7 +19,7 @@ func checkOrigins(origins []string) error {
 	for _, o := range origins {
 		u, err := url.Parse(o)
 		if o != anyOrigin && (err != nil || u.Host == "" || o != u.Scheme+"://"+u.Host) {
-			return fmt.Errorf("http_origins: %q is not the origin of a page, write it like https://example.com, or * for all", o)
+			return fmt.Errorf("http_origins: %q is not a web origin, write it like https://example.com, or * for all", o)
 		}
 	}
 	return nil

@@ -128,7 +128,7 @@ func (h *httpServer) resume() {
 		return
 	}
 	if err := h.listen(h.port()); err != nil {
-		h.logger.Error("The dashboard is gone, another program has taken its port", "err", err)
+		h.logger.Error("The dashboard is unavailable because another program took its port", "err", err)
 		return
 	}
 	h.accept()
@@ -168,7 +168,7 @@ func withTLS(listener net.Listener, current func() *tls.Config) net.Listener {
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			config := current()
 			if config == nil {
-				return nil, errors.New("there is no certificate any more")
+				return nil, errors.New("no certificate is configured")
 			}
 			config = config.Clone()
 			config.ClientAuth = tls.NoClientCert

@@ -33,7 +33,7 @@ func TestIncidentInTheLog(t *testing.T) {
 	d.signal(syscall.SIGTERM)
 	a.waitForLog("[INF] Server d has left")
 	if log := a.err.String(); strings.Contains(log, "refused") || strings.Contains(log, "Authentication") {
-		t.Errorf("the log speaks of what follows from it:\n%s", log)
+		t.Errorf("the log contains follow-up errors:\n%s", log)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestMostServersFail(t *testing.T) {
 		eventually(t, name+" has failed", func() bool { return failed(name) })
 	}
 	if log := servers[0].err.String(); strings.Contains(log, "does not reach") {
-		t.Errorf("the dead do not reach each other:\n%s", log)
+		t.Errorf("the log reports broken routes between dead servers:\n%s", log)
 	}
 }
 

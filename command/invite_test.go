@@ -193,6 +193,6 @@ func TestOutdatedInvitation(t *testing.T) {
 	i.Password = "that of last year"
 	second := startMember(t, "second", nil, "--invite", i.Token())
 	for _, s := range []*server{first, second} {
-		eventually(t, "the log tells to invite again", func() bool { return strings.Contains(s.err.String(), "make a new invitation") })
+		eventually(t, "the log asks for a new invitation", func() bool { return strings.Contains(s.err.String(), "make a new invitation") })
 	}
 }

@@ -42,7 +42,7 @@ func (s *settings) checkListeners() error {
 			if !l.conflicts(&other) {
 				continue
 			}
-			text := fmt.Sprintf("%s: %d is the port for %s already, take another", l.option, l.port, other.purpose)
+			text := fmt.Sprintf("%s: %d is already the port for %s, choose another", l.option, l.port, other.purpose)
 			if _, inFile := s.Where(l.option); l.option == "cluster" && !inFile {
 				text += clusterExample
 			}

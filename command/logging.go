@@ -53,7 +53,7 @@ func (s *settings) checkLog() error {
 	case s.Log.Format != "text" && s.Log.Format != "json":
 		return fmt.Errorf("--log_format: %q is not a format, use text or json", s.Log.Format)
 	case s.Log.Format == "json" && destinationOf(s).syslog:
-		return s.withSource(errors.New("--log_format: a syslog takes no JSON, use text"))
+		return s.withSource(errors.New("--log_format: syslog does not support JSON, use text"))
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func (d *daemon) checkLog() {
 		d.node.EndWarning(node.WarnLogFile, "The log file can be written again")
 		return
 	}
-	text := fmt.Sprintf("The log file cannot be written, and loses lines: %v", err)
+	text := fmt.Sprintf("The log file cannot be written, so lines are lost: %v", err)
 	if !d.logFails {
 		fmt.Fprintf(d.log.stderr, "shoal: %s\n", text)
 	}

@@ -57,7 +57,7 @@ func TestLogMoves(t *testing.T) {
 	collected("There is no log file to reopen")
 
 	rewrite(t, path, syslog+", log_format: json")
-	if status, _, stderr := runCommand("", "reload", "--node", s.port()); status != 1 || !strings.Contains(stderr, ":1:") || !strings.Contains(stderr, "a syslog takes no JSON") {
+	if status, _, stderr := runCommand("", "reload", "--node", s.port()); status != 1 || !strings.Contains(stderr, ":1:") || !strings.Contains(stderr, "syslog does not support JSON") {
 		t.Errorf("status %d, %q", status, stderr)
 	}
 	rewrite(t, path, `logfile: "`+log+`"`)

@@ -81,10 +81,10 @@ func (s *settings) limitRuntime(log *slog.Logger) {
 		limit = int64(runtimeShare * float64(m.bytes))
 		debug.SetMemoryLimit(limit)
 	}
-	log.Info(fmt.Sprintf("Memory: %d MiB (%s). The server takes up to %d MiB, %d MiB of it for what waits for slow clients",
+	log.Info(fmt.Sprintf("Memory: %d MiB (%s). The server uses up to %d MiB, %d MiB of it to buffer messages for slow clients",
 		m.bytes>>20, m.source, limit>>20, s.Node.PendingBudget>>20))
 	if usual := pendingBudget(m); s.Node.PendingBudget > int(limit) {
-		log.Warn(fmt.Sprintf("pending_budget is more than the server can take, so slow clients may get it killed; leave it out, which is %d MiB",
+		log.Warn(fmt.Sprintf("pending_budget exceeds the memory limit, so slow clients may get the server killed; remove it to use the default of %d MiB",
 			usual>>20))
 	}
 }
@@ -95,7 +95,7 @@ const memoryLimitVariable = "GOMEMLIMIT"
 // availableMemory returns the smallest of physical memory, the cgroup limits and GOMEMLIMIT, or zero if none
 // is known. root is the root file system.
 func availableMemory(root fs.FS) memoryLimit {
-	all := []memoryLimit{{physicalMemory(root), "what the machine has"}, {cgroupMemory(root), "the limit of the cgroup"}}
+	all := []memoryLimit{{physicalMemory(root), "physical memory"}, {cgroupMemory(root), "cgroup limit"}}
 	if os.Getenv(memoryLimitVariable) != "" {
 		all = append(all, memoryLimit{int(debug.SetMemoryLimit(-1)), memoryLimitVariable})
 	}

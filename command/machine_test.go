@@ -64,7 +64,7 @@ func TestAvailableMemory(t *testing.T) {
 		}
 	}
 	if got := availableMemory(fstest.MapFS{}); got.bytes != 0 {
-		t.Errorf("out of nothing it makes %v", got)
+		t.Errorf("without any files the limit is %v", got)
 	}
 }
 
@@ -116,7 +116,7 @@ func testLittleMemory(t *testing.T, publishers, sleepers int) {
 	)
 	group := memoryCgroup(t, limit)
 	if group == "" {
-		t.Log("no cgroup can be made here, so the server is told what it may take")
+		t.Log("cannot create a cgroup, using GOMEMLIMIT instead")
 		t.Setenv(memoryLimitVariable, strconv.Itoa(limit))
 	}
 	s := startServerIn(t, group)
@@ -163,7 +163,7 @@ func testLittleMemory(t *testing.T, publishers, sleepers int) {
 				got, err = reader.ReadString('\n')
 			}
 			if got != want {
-				t.Fatalf("who reads gets %q, %v", got, err)
+				t.Fatalf("the reading client gets %q, %v", got, err)
 			}
 		}
 		select {
@@ -201,8 +201,8 @@ func TestMemoryLimitChanges(t *testing.T) {
 			}
 		}
 	}
-	eventually(t, "the server keeps to it", func() bool {
-		return strings.Contains(s.err.String(), "Memory: 256 MiB (the limit of the cgroup). The server takes up to 192 MiB, 64 MiB of it")
+	eventually(t, "the server applies the new limit", func() bool {
+		return strings.Contains(s.err.String(), "Memory: 256 MiB (cgroup limit). The server uses up to 192 MiB, 64 MiB of it")
 	})
 }
 
@@ -246,7 +246,7 @@ func TestFewFiles(t *testing.T) {
 		for {
 			switch line, err := r.ReadString('\n'); {
 			case errors.Is(err, os.ErrDeadlineExceeded):
-				t.Fatal("a client waits in vain")
+				t.Fatal("a client timed out")
 			case err != nil:
 				return nc, false
 			case line == "PONG\r\n":

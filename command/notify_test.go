@@ -50,7 +50,7 @@ func (m *manager) nextAny() []string {
 	buf := make([]byte, 4096)
 	n, err := m.conn.Read(buf)
 	if err != nil {
-		m.t.Fatalf("the manager is told nothing: %v", err)
+		m.t.Fatalf("the manager received nothing: %v", err)
 	}
 	return strings.Split(string(buf[:n]), "\n")
 }
@@ -59,7 +59,7 @@ func (m *manager) nextAny() []string {
 func (m *manager) want(lines ...string) {
 	m.t.Helper()
 	if got := m.next(); !slices.Equal(got, lines) {
-		m.t.Fatalf("the manager was told %q, want %q", got, lines)
+		m.t.Fatalf("the manager received %q, want %q", got, lines)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestNotifyLife(t *testing.T) {
 			s.signal(syscall.SIGHUP)
 			got := m.next()
 			if len(got) != 2 || got[0] != "RELOADING=1" || !regexp.MustCompile(`^MONOTONIC_USEC=[1-9]\d*$`).MatchString(got[1]) {
-				t.Errorf("the manager was told %q of a reload", got)
+				t.Errorf("the manager received %q for a reload", got)
 			}
 			m.want("READY=1")
 
@@ -92,7 +92,7 @@ func TestNotifyLife(t *testing.T) {
 }
 
 func TestNotifyLameDuck(t *testing.T) {
-	for _, how := range []string{"signal", "order"} {
+	for _, how := range []string{"signal", "command"} {
 		t.Run(how, func(t *testing.T) {
 			m := newManager(t, filepath.Join(t.TempDir(), "notify"))
 			s := startServer(t, "--lame_duck_duration", "60s", "--lame_duck_grace_period", "30s", "--cluster", "nats://127.0.0.1:-1")
@@ -122,23 +122,23 @@ func TestNotifyWatchdog(t *testing.T) {
 	}
 	for range 3 {
 		if got := m.nextAny(); !slices.Equal(got, []string{"WATCHDOG=1"}) {
-			t.Fatalf("the manager was told %q", got)
+			t.Fatalf("the manager received %q", got)
 		}
 	}
 	s.signal(syscall.SIGTERM)
 	s.wait()
 	if strings.Contains(s.err.String(), "does not respond") {
-		t.Error("the end of a server passes for a failure")
+		t.Error("the watchdog reports a normal shutdown as a failure")
 	}
 }
 
 func TestNotifyBadEnvironment(t *testing.T) {
 	for _, tt := range []struct{ name, socket, usec, pid, says string }{
 		{"nobody", "", "1000000", "", ""},
-		{"gone", filepath.Join(t.TempDir(), "gone"), "", "", "Cannot tell the service manager"},
-		{"another kind", "vsock:2:1234", "1000000", "", "NOTIFY_SOCKET is no Unix socket"},
-		{"no time", "@", "soon", "", "WATCHDOG_USEC is no number"},
-		{"a negative time", "@", "-5", "", "WATCHDOG_USEC is no number"},
+		{"gone", filepath.Join(t.TempDir(), "gone"), "", "", "Cannot notify the service manager"},
+		{"another kind", "vsock:2:1234", "1000000", "", "NOTIFY_SOCKET is not a Unix socket"},
+		{"no time", "@", "soon", "", "WATCHDOG_USEC is not a number"},
+		{"a negative time", "@", "-5", "", "WATCHDOG_USEC is not a number"},
 		{"a time for another process", "@", "soon", "1", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -31,19 +31,19 @@ func passwdCommand(std console.Streams) *cli.Command {
 	p := passwd{Streams: std, cost: defaultCost}
 	return &cli.Command{
 		Name:  "passwd",
-		Usage: "make the bcrypt hash of a password",
-		Description: "It prints the hash, which a server takes in place of a password or token. A terminal asks for the " +
-			"password twice, without showing it; otherwise it is the only line of standard input. --generate makes a " +
-			"new password and prints it before its hash.",
+		Usage: "print the bcrypt hash of a password",
+		Description: "Prints a hash that a server accepts in place of a password or token. On a terminal, the command asks for the " +
+			"password twice and does not show it. Otherwise it reads one line from standard input. --generate creates a " +
+			"password and prints it before its hash.",
 		Flags: []cli.Flag{
-			&cli.GenericFlag{Name: "cost", Usage: "one more doubles the time of each login, and of each guess, `N`",
+			&cli.GenericFlag{Name: "cost", Usage: "bcrypt cost; each step doubles the time of a login and of a guess, `N`",
 				DefaultText: fmt.Sprint(defaultCost), Value: cmdline.Int(&p.cost, bcrypt.MinCost, maxCost)},
-			&cli.BoolFlag{Name: "generate", Usage: "make a random password", Destination: &p.generate},
+			&cli.BoolFlag{Name: "generate", Usage: "generate a random password", Destination: &p.generate},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				// Do not print the argument: it may be the password.
-				return errors.New("passwd: takes no arguments, which everybody on this machine may see; it asks for the password")
+				return errors.New("passwd: takes no arguments, because other users can see them; it asks for the password")
 			}
 			return p.run()
 		},
@@ -84,7 +84,7 @@ func (p *passwd) password() (string, error) {
 	case password == "":
 		return "", errors.New("the password is empty")
 	case len(password) > maxPasswordLength:
-		return "", fmt.Errorf("the password has %d bytes, of which bcrypt would ignore all after %d", len(password), maxPasswordLength)
+		return "", fmt.Errorf("the password has %d bytes, but bcrypt uses only the first %d", len(password), maxPasswordLength)
 	}
 	return password, nil
 }
@@ -109,7 +109,7 @@ func (p *passwd) read() (string, error) {
 // may be redirected to a file.
 func (p *passwd) askTwice(terminal int) (string, error) {
 	var answers [2]string
-	for i, question := range []string{"Password: ", "Once more: "} {
+	for i, question := range []string{"Password: ", "Repeat password: "} {
 		fmt.Fprint(p.Err, question)
 		answer, err := term.ReadPassword(terminal)
 		fmt.Fprintln(p.Err)
@@ -119,7 +119,7 @@ func (p *passwd) askTwice(terminal int) (string, error) {
 		answers[i] = string(answer)
 	}
 	if answers[0] != answers[1] {
-		return "", errors.New("these were two different passwords, try again")
+		return "", errors.New("the passwords do not match, try again")
 	}
 	return answers[0], nil
 }

@@ -67,8 +67,8 @@ func TestPasswdMistakes(t *testing.T) {
 		{"", nil, "shoal: passwd: the password is empty\n"},
 		{"\n", nil, "shoal: passwd: the password is empty\n"},
 		{"hush\nhush\n", nil, "shoal: passwd: standard input has more than one line, only one password is hashed at a time\n"},
-		{strings.Repeat("x", 73), nil, "shoal: passwd: the password has 73 bytes, of which bcrypt would ignore all after 72\n"},
-		{"", []string{"hush"}, "shoal: passwd: takes no arguments, which everybody on this machine may see; it asks for the password\n"},
+		{strings.Repeat("x", 73), nil, "shoal: passwd: the password has 73 bytes, but bcrypt uses only the first 72\n"},
+		{"", []string{"hush"}, "shoal: passwd: takes no arguments, because other users can see them; it asks for the password\n"},
 		{"", []string{"--cost", "3"}, `shoal: --cost: `},
 		{"", []string{"--cost", "18"}, `shoal: --cost: `},
 	} {

@@ -32,7 +32,7 @@ func (d *daemon) requestReload(ctx context.Context) ([]config.Change, error) {
 	case <-d.node.Done():
 		return nil, errors.New("the server is shutting down")
 	case <-ctx.Done():
-		return nil, errors.New("the server is busy with something else, try again")
+		return nil, errors.New("the server is busy, try again")
 	}
 }
 
@@ -108,7 +108,7 @@ func (d *daemon) tryReload() (changes []config.Change, err error) {
 	before.closeExcept(output)
 	x.serve(d.endpoints, d.serverState, d.log.Logger)
 	if err := x.announce(d.endpoints, d.serverState, d.log.Logger); err != nil {
-		d.log.Error("Others will not find what has changed", "err", err)
+		d.log.Error("Cannot update the pid file or the ports file", "err", err)
 	}
 	d.endpoints.closeExcept(x)
 	d.endpoints = x

@@ -89,7 +89,7 @@ func TestReload(t *testing.T) {
 		}
 	}
 	if strings.Contains(log, "max_connections") {
-		t.Error("a flag yields to the file")
+		t.Error("the file overrides a flag")
 	}
 	<-gone
 	monitoring += "/x"

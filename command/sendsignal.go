@@ -50,7 +50,7 @@ func sendSignal(request string) error {
 	case errors.Is(err, syscall.ESRCH):
 		return fmt.Errorf("--signal: there is no process %d", pid)
 	case errors.Is(err, syscall.EPERM):
-		return fmt.Errorf("--signal: process %d belongs to somebody else", pid)
+		return fmt.Errorf("--signal: process %d belongs to another user", pid)
 	case err != nil:
 		return fmt.Errorf("--signal: process %d: %w", pid, err)
 	}
@@ -62,21 +62,21 @@ func resolvePID(target string) (int, error) {
 	if pid, err := strconv.Atoi(target); err == nil {
 		// Zero and negative numbers would address process groups.
 		if pid < 1 {
-			return 0, fmt.Errorf("%d is not a process number", pid)
+			return 0, fmt.Errorf("%d is not a process ID", pid)
 		}
 		return pid, nil
 	}
 	content, err := os.ReadFile(target)
 	if err != nil {
-		return 0, fmt.Errorf("%s is neither a process number nor a pid file that can be read: %w", console.Quote(target), console.Cause(err))
+		return 0, fmt.Errorf("%s is neither a process ID nor a pid file that can be read: %w", console.Quote(target), console.Cause(err))
 	}
 	pid, err := strconv.Atoi(string(bytes.TrimSpace(content)))
 	if err != nil || pid < 1 {
-		return 0, fmt.Errorf("%s does not contain a process number", target)
+		return 0, fmt.Errorf("%s does not contain a process ID", target)
 	}
 	// A killed server leaves its pid file behind, and another program may have reused the ID.
 	if name, err := executable(pid); err == nil && name != ownName() {
-		return 0, fmt.Errorf("%s names process %d, which is %s; remove the file if it is a leftover", target, pid, name)
+		return 0, fmt.Errorf("%s names process %d, which is %s; remove the file if it is stale", target, pid, name)
 	}
 	return pid, nil
 }

@@ -26,7 +26,7 @@ import (
 const shutdownTimeout = 3 * time.Second
 
 // shutdownTimeoutWarning is logged when shutdownTimeout expires.
-const shutdownTimeoutWarning = "Some clients or peers were too slow to take what was waiting for them"
+const shutdownTimeoutWarning = "Some clients or peers were too slow to read their pending messages"
 
 // start runs the server until it is stopped. With -t it only validates the settings.
 func start(ctx context.Context, s *settings, args []string, std console.Streams) error {
@@ -50,7 +50,7 @@ func start(ctx context.Context, s *settings, args []string, std console.Streams)
 		return serve(ctx, s, warnings, read, std.Err)
 	}
 	if path == "" {
-		return errors.New("-t: needs --config, whose file it tests")
+		return errors.New("-t: needs --config with the file to check")
 	}
 	for _, w := range warnings {
 		fmt.Fprintf(std.Err, "shoal: %s\n", w)

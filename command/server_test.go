@@ -169,7 +169,7 @@ func TestServerLogsFatalErrorToItsLog(t *testing.T) {
 	if status := second.wait(); status != 1 {
 		t.Errorf("status %d", status)
 	}
-	if want := "shoal: --port: " + port + " is in use on 127.0.0.1, stop what listens there or take another port\n"; second.err.String() != want {
+	if want := "shoal: --port: " + port + " is in use on 127.0.0.1, stop the program that uses it or choose another port\n"; second.err.String() != want {
 		t.Errorf("standard error has %q, want %q", second.err.String(), want)
 	}
 	if text := readFile(t, log); !strings.Contains(text, "[FTL] --port: "+port+" is in use") || strings.Count(text, "\n") != 1 {
@@ -194,7 +194,7 @@ func TestServerJSONLog(t *testing.T) {
 		messages[record.Level+" "+record.Msg] = true
 	}
 	if !messages["INFO Server is ready"] || !messages["INFO Server Exiting.."] {
-		t.Errorf("the log lacks its landmarks: %v", messages)
+		t.Errorf("the log lacks the start or exit line: %v", messages)
 	}
 }
 
@@ -366,7 +366,7 @@ func TestSignalCommand(t *testing.T) {
 	if err := os.WriteFile(pidFile, []byte(strconv.Itoa(os.Getpid())), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if p := signal("stop=" + pidFile); p.status != 1 || !strings.Contains(p.err.String(), "remove the file if it is a leftover") {
+	if p := signal("stop=" + pidFile); p.status != 1 || !strings.Contains(p.err.String(), "remove the file if it is stale") {
 		t.Errorf("status %d, %q", p.status, p.err.String())
 	}
 }

@@ -71,7 +71,7 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 		c.User = inFile.User
 	case inFile.Password != "":
 		warnings = append(warnings, config.Warning{Position: config.Position{File: path},
-			Text: "--cluster names no user, so the password in cluster { authorization } does not count, and everybody may join"})
+			Text: "--cluster names no user, so the password in cluster { authorization } is ignored, and any server can join"})
 	}
 	missing, err := checkUnsupported(set, ignoreUnsupported)
 	if err != nil {
@@ -87,7 +87,7 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 		warnings = append(warnings, config.Warning{Position: at, Text: "allow_non_tls: changes nothing without tls"})
 	case f.AllowPlain && !f.HasCertificate() && (f.Verify || f.VerifyAndMap || len(f.PinnedCerts) > 0):
 		warnings = append(warnings, config.Warning{Position: at,
-			Text: "allow_non_tls: without a certificate of the server nobody presents one, so verify and pinned_certs have no effect"})
+			Text: "allow_non_tls: without a certificate for the server, clients present none, so verify and pinned_certs have no effect"})
 	}
 	return s, warnings, nil
 }
@@ -132,76 +132,77 @@ func (s *settings) flags() []cli.Flag {
 	o := &s.Node
 	return slices.Concat([]cli.Flag{
 		&cli.StringFlag{Category: categoryServer, Name: "config", Aliases: []string{"c"},
-			Usage: "read settings from this `FILE`, which has the format of nats-server; flags count more", Value: s.configFile, Destination: &s.configFile},
+			Usage: "read settings from `FILE`, in the format of nats-server; flags override it", Value: s.configFile, Destination: &s.configFile},
 		&cli.BoolFlag{Category: categoryServer, Name: "t",
-			Usage: "only say whether the settings are valid", Destination: &s.test},
+			Usage: "check the configuration and exit", Destination: &s.test},
 		&cli.BoolFlag{Category: categoryServer, Name: "ignore_unsupported",
-			Usage: "warn about what the file has and shoal has not, rather than not to start", Destination: &s.ignoreUnsupported},
+			Usage: "warn about unsupported settings instead of refusing to start", Destination: &s.ignoreUnsupported},
 		&cli.StringFlag{Category: categoryServer, Name: "addr", Aliases: []string{"a", "net"},
 			Usage: "listen on this `HOST`", Value: o.Host, Destination: &o.Host},
 		&cli.GenericFlag{Category: categoryServer, Name: "port", Aliases: []string{"p"},
-			Usage: "listen on this `PORT`, -1 is any free one", Value: portValue{&o.Port, node.DefaultPort}},
+			Usage: "listen on this `PORT`; -1 picks a free port", Value: portValue{&o.Port, node.DefaultPort}},
 		&cli.StringFlag{Category: categoryServer, Name: "name", Aliases: []string{"n", "server_name"},
 			Usage: "`NAME` of this server", DefaultText: "host name and port", Value: o.ServerName, Destination: &o.ServerName},
 		&cli.StringFlag{Category: categoryServer, Name: "client_advertise",
-			Usage: "tell clients this `HOST:PORT` instead", Value: o.ClientAdvertise, Destination: &o.ClientAdvertise},
+			Usage: "advertise this `HOST:PORT` to clients", Value: o.ClientAdvertise, Destination: &o.ClientAdvertise},
 		&cli.StringFlag{Category: categoryServer, Name: "pid", Aliases: []string{"P"},
-			Usage: "write the process number to `FILE`", Value: s.PIDFile, Destination: &s.PIDFile},
+			Usage: "write the process ID to `FILE`", Value: s.PIDFile, Destination: &s.PIDFile},
 		&cli.StringFlag{Category: categoryServer, Name: "ports_file_dir",
-			Usage: "write NAME_PID.ports to `DIR`, JSON with all URLs", Value: s.PortsDir, Destination: &s.PortsDir},
+			Usage: "write all listen URLs as JSON to NAME_PID.ports in `DIR`", Value: s.PortsDir, Destination: &s.PortsDir},
 		&cli.StringFlag{Category: categoryServer, Name: "admin_socket",
-			Usage:       "take orders, such as shoal drain, on the Unix socket `PATH`, which only this user may use; off is none",
-			DefaultText: "PORT.sock in a directory of this user", Value: s.AdminSocket, Destination: &s.AdminSocket},
+			Usage: "accept commands such as shoal drain on the Unix socket `PATH`, which only this user can access; off disables " +
+				"it",
+			DefaultText: "PORT.sock in a private directory", Value: s.AdminSocket, Destination: &s.AdminSocket},
 		&cli.BoolFlag{Category: categoryServer, Name: "no_header_support",
-			Usage: "switch message headers off", Value: o.NoHeaders, Destination: &o.NoHeaders},
+			Usage: "disable message headers", Value: o.NoHeaders, Destination: &o.NoHeaders},
 		&cli.StringFlag{Category: categoryServer, Name: "signal", Aliases: []string{"sl"},
-			Usage: "send a running server stop (kills it), quit, term, ldm (lame duck), reload (its configuration) or reopen (its log); " +
-				"PID may be a pid file, `CMD[=PID]`",
+			Usage: "signal a running server: stop (kill), quit, term, ldm (lame duck mode), reload (configuration) or reopen " +
+				"(log file); PID may be a pid file, `CMD[=PID]`",
 			Destination: &s.signal},
 	}, clusterFlags(s), gossipFlags(s), []cli.Flag{
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_connections",
-			Usage: "clients at once, -1 refuses everybody, `N`",
-			Value: cmdline.NonzeroInt(&o.MaxConnections, -1, math.MaxInt32, "0 is no limit that makes sense, use -1 to refuse everybody")},
+			Usage: "maximum number of clients; -1 refuses all, `N`",
+			Value: cmdline.NonzeroInt(&o.MaxConnections, -1, math.MaxInt32, "0 is not a valid limit, use -1 to refuse all clients")},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_subscriptions",
-			Usage: "subscriptions of a client, `N`", DefaultText: "no limit",
+			Usage: "maximum subscriptions per client, `N`", DefaultText: "no limit",
 			Value: cmdline.Int(&o.MaxSubscriptions, 0, math.MaxInt32)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_subscription_tokens",
-			Usage: "tokens of a subscription, `N`", DefaultText: "no limit",
+			Usage: "maximum tokens in a subscribed subject, `N`", DefaultText: "no limit",
 			Value: cmdline.Int(&o.MaxSubscriptionTokens, 0, 255)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_control_line",
-			Usage: "length of a protocol line, `SIZE`", Value: size(&o.MaxControlLine)},
+			Usage: "maximum length of a protocol line, `SIZE`", Value: size(&o.MaxControlLine)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_payload",
-			Usage: "`SIZE` of a message with its headers", Value: size(&o.MaxPayload)},
+			Usage: "maximum `SIZE` of a message with headers", Value: size(&o.MaxPayload)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_pending",
-			Usage: "`SIZE` of what may wait for one client", Value: size(&o.MaxPending)},
+			Usage: "maximum `SIZE` buffered for one client", Value: size(&o.MaxPending)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "pending_budget",
-			Usage: "`SIZE` of what may wait for all clients", DefaultText: "a quarter of the memory, 1GB at most",
+			Usage: "maximum `SIZE` buffered for all clients together", DefaultText: "a quarter of the memory, 1GB at most",
 			Value: cmdline.Size(&o.PendingBudget, math.MaxInt)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "write_deadline",
-			Usage: "`TIME` that a blocked write may take", Value: cmdline.Duration(&o.WriteDeadline)},
+			Usage: "timeout for a blocked write, `TIME`", Value: cmdline.Duration(&o.WriteDeadline)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "ping_interval",
-			Usage: "`TIME` between two pings of a silent client", Value: cmdline.Duration(&o.PingInterval)},
+			Usage: "`TIME` between pings to an idle client", Value: cmdline.Duration(&o.PingInterval)},
 		&cli.GenericFlag{Category: categoryLimits, Name: "ping_max",
-			Usage: "unanswered pings that end a connection, `N`", Value: cmdline.Int(&o.MaxPingsOut, 1, math.MaxInt32)},
+			Usage: "close a connection after `N` unanswered pings", Value: cmdline.Int(&o.MaxPingsOut, 1, math.MaxInt32)},
 		&cli.BoolFlag{Category: categoryLimits, Name: "no_fast_producer_stall",
-			Usage: "drop messages for a slow consumer instead of pausing who publishes",
+			Usage: "drop messages for a slow consumer instead of pausing the publisher",
 			Value: o.NoFastProducerStall, Destination: &o.NoFastProducerStall},
 
 		&cli.StringFlag{Category: categoryAuth, Name: "user", EnvVars: environment("SHOAL_USER"),
-			Usage: "`NAME` that clients must give", Destination: &s.login.User},
+			Usage: "require this user `NAME` from clients", Destination: &s.login.User},
 		&cli.StringFlag{Category: categoryAuth, Name: "pass", EnvVars: environment("SHOAL_PASS"),
 			Usage: "`PASSWORD` of --user, or its bcrypt hash", Destination: &s.login.Password},
 		&cli.StringFlag{Category: categoryAuth, Name: "auth", EnvVars: environment("SHOAL_AUTH"),
-			Usage: "`TOKEN` that clients must give, or its hash", Destination: &s.login.Token},
+			Usage: "require this `TOKEN` from clients; may be a bcrypt hash", Destination: &s.login.Token},
 		&cli.GenericFlag{Category: categoryAuth, Name: "auth_timeout",
-			Usage: "`TIME` that a client has to log in", DefaultText: node.DefaultAuthTimeout.String(), Value: cmdline.Duration(&o.AuthTimeout)},
+			Usage: "timeout for a client's login, `TIME`", DefaultText: node.DefaultAuthTimeout.String(), Value: cmdline.Duration(&o.AuthTimeout)},
 	}, s.systemUser.flags(), s.tlsFlags(), s.webSocketFlags(), unsupportedFlags(), []cli.Flag{
 		&cli.StringFlag{Category: categoryLogging, Name: "log", Aliases: []string{"l"},
-			Usage: "append to this `FILE`", DefaultText: "standard error", Value: s.Log.File, Destination: &s.Log.File},
+			Usage: "append the log to `FILE`", DefaultText: "standard error", Value: s.Log.File, Destination: &s.Log.File},
 		&cli.GenericFlag{Category: categoryLogging, Name: "log_size_limit",
-			Usage: "move the file away, and begin a new one, at this `SIZE`", DefaultText: "never", Value: cmdline.Size(&s.Log.SizeLimit, math.MaxInt)},
+			Usage: "rotate the log file at this `SIZE`", DefaultText: "never", Value: cmdline.Size(&s.Log.SizeLimit, math.MaxInt)},
 		&cli.BoolFlag{Category: categoryLogging, Name: "syslog", Aliases: []string{"s"},
-			Usage: "log to the syslog of this machine", Value: s.Log.Syslog, Destination: &s.Log.Syslog},
+			Usage: "log to the local syslog", Value: s.Log.Syslog, Destination: &s.Log.Syslog},
 		&cli.GenericFlag{Category: categoryLogging, Name: "remote_syslog", Aliases: []string{"r"},
 			Usage: "log to the syslog at this `URL`, udp://host:514, tcp://host:514 or unixgram:///path", Value: syslogValue{&s.Log.RemoteSyslog}},
 		&cli.StringFlag{Category: categoryLogging, Name: "log_format",
@@ -209,27 +210,28 @@ func (s *settings) flags() []cli.Flag {
 		&cli.BoolFlag{Category: categoryLogging, Name: "logtime", Aliases: []string{"T"},
 			Usage: "begin lines with date and time", Value: s.Log.Time, Destination: &s.Log.Time},
 		&cli.BoolFlag{Category: categoryLogging, Name: "logtime_utc",
-			Usage: "in UTC, not in the time of this machine", Value: s.Log.UTC, Destination: &s.Log.UTC},
+			Usage: "log times in UTC instead of local time", Value: s.Log.UTC, Destination: &s.Log.UTC},
 		&cli.BoolFlag{Category: categoryLogging, Name: "debug", Aliases: []string{"D"},
-			Usage: "log what helps to find a fault", Value: s.Log.Debug, Destination: &s.Log.Debug},
+			Usage: "log debug messages", Value: s.Log.Debug, Destination: &s.Log.Debug},
 		&cli.BoolFlag{Category: categoryLogging, Name: "trace", Aliases: []string{"V", "VV"},
 			Usage: "log the protocol, line by line", Value: s.Log.Trace, Destination: &s.Log.Trace},
 		&cli.BoolFlag{Category: categoryLogging, Name: "DV", Aliases: []string{"DVV"},
-			Usage: "both of these", Destination: &s.debugAndTrace},
+			Usage: "same as --debug --trace", Destination: &s.debugAndTrace},
 		&cli.GenericFlag{Category: categoryLogging, Name: "max_traced_msg_len",
-			Usage: "bytes of a message that -V shows, `N`", DefaultText: "all",
+			Usage: "trace at most `N` bytes of each message", DefaultText: "all",
 			Value: cmdline.Int(&o.MaxTracedPayload, 0, math.MaxInt32)},
 
 		&cli.GenericFlag{Category: categoryHTTP, Name: "http_port", Aliases: []string{"m"},
 			Usage:       "serve the dashboard, metrics and health on this `PORT` over HTTP; 0 is off",
-			DefaultText: "8222, for this machine alone", Value: monitorPortValue{&s.Monitor, &s.Monitor.Port}},
+			DefaultText: "8222, on localhost only", Value: monitorPortValue{&s.Monitor, &s.Monitor.Port}},
 		&cli.GenericFlag{Category: categoryHTTP, Name: "https_port", Aliases: []string{"ms"},
-			Usage: "the same over TLS on this `PORT`", DefaultText: "off", Value: monitorPortValue{&s.Monitor, &s.Monitor.HTTPSPort}},
+			Usage: "like --http_port, but over HTTPS, `PORT`", DefaultText: "off", Value: monitorPortValue{&s.Monitor, &s.Monitor.HTTPSPort}},
 		&cli.GenericFlag{Category: categoryHTTP, Name: "http_origins",
-			Usage:       "pages of browsers from elsewhere that may read that, such as https://example.com, separated by commas, * is all, `ORIGINS`",
+			Usage: "web origins that may read the monitoring pages, such as https://example.com, separated by commas; * allows " +
+				"all, `ORIGINS`",
 			DefaultText: "none", Value: originsValue{&s.HTTPOrigins, new(bool)}},
 		&cli.GenericFlag{Category: categoryHTTP, Name: "max_closed_clients",
-			Usage: "clients to remember that have gone, -1 is none, `N`",
+			Usage: "remember `N` closed connections; -1 disables this",
 			Value: cmdline.NonzeroInt(&o.MaxClosedClients, -1, math.MaxInt32, "use -1 to remember none")},
 		&cli.GenericFlag{Category: categoryHTTP, Name: "profile",
 			Usage: "serve Go's profiles on 127.0.0.1:`PORT`", DefaultText: "off", Value: portValue{port: &s.ProfilePort}},
@@ -259,7 +261,7 @@ func (s *settings) authenticator() (node.Authenticator, error) {
 		name, what = "--auth", "token"
 	}
 	if err := auth.CheckSecret(cmp.Or(s.Auth.Token, s.Auth.Password)); err != nil {
-		return nil, fmt.Errorf("%s: the %s %w, quote it so that the shell leaves its $ alone", name, what, err)
+		return nil, fmt.Errorf("%s: the %s %w, quote it so that the shell does not expand $", name, what, err)
 	}
 	return auth.New(s.Auth)
 }

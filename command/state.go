@@ -94,15 +94,15 @@ func (m *serverState) Healthy() error {
 	case phaseStarting:
 		return errors.New("the server is starting")
 	case phaseLeaving:
-		return errors.New("the server is a lame duck, its clients are moving to others")
+		return errors.New("the server is in lame duck mode, its clients are moving to other servers")
 	case phaseStopping:
 		return errors.New("the server is shutting down")
 	}
 	if m.node.Draining() {
-		return errors.New("the server drains, its clients are moving to others")
+		return errors.New("the server is draining, its clients are moving to other servers")
 	}
 	if !m.node.Accepting() {
-		return fmt.Errorf("the server has %d clients, and may have no more", m.node.MaxClients())
+		return fmt.Errorf("the server has reached its limit of %d clients", m.node.MaxClients())
 	}
 	return nil
 }

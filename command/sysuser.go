@@ -23,8 +23,8 @@ type systemUser struct{ name, passwordFile string }
 func (u *systemUser) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Category: categoryAuth, Name: "sys_user",
-			Usage: "`NAME` of a user of the system account, whom nats server asks for; everybody else is let in as before " +
-				"[$" + systemPasswordVariable + " has the password]",
+			Usage: "add the system account user `NAME`, which the nats server commands need; other clients are not affected " +
+				"[$" + systemPasswordVariable + " holds the password]",
 			Destination: &u.name},
 		&cli.StringFlag{Category: categoryAuth, Name: "sys_pass_file",
 			Usage: "`FILE` with the password of --sys_user, or its bcrypt hash", Destination: &u.passwordFile},

@@ -38,10 +38,10 @@ func TestServerWithSystemUser(t *testing.T) {
 		nc := dial(options...)
 		m, err := nc.Request("$SYS.REQ.USER.INFO", nil, testTimeout)
 		if err != nil || !strings.Contains(string(m.Data), `"account":"$G"`) {
-			t.Errorf("who is no system user is %v, %v", m, err)
+			t.Errorf("an ordinary user's info is %v, %v", m, err)
 		}
 		if _, err := nc.Request("$SYS.REQ.SERVER.PING", nil, testTimeout); err != nats.ErrNoResponders {
-			t.Errorf("who is no system user may ask: %v", err)
+			t.Errorf("an ordinary user can query the system account: %v", err)
 		}
 	}
 	if _, err := nats.Connect(s.url(), nats.UserInfo("admin", "s3crex")); err == nil {
@@ -84,7 +84,7 @@ func TestServerWithSystemUser(t *testing.T) {
 	rewrite(t, path, "max_payload: 3KB")
 	write("an0ther")
 	s.signal(syscall.SIGHUP)
-	eventually(t, "who has the old password is disconnected", admin.IsClosed)
+	eventually(t, "the client with the old password is disconnected", admin.IsClosed)
 	admin = dial(nats.UserInfo("admin", "an0ther"))
 	if got := ask("PING.VARZ"); got.Data.MaxPayload != 3072 {
 		t.Errorf("after another reload: %+v", got)

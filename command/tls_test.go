@@ -107,7 +107,7 @@ func TestTLSEndsInProxy(t *testing.T) {
 	}
 	mustRun(t, "", "pub", "a", "b", "-s", s.url())
 	for text, want := range map[string]string{
-		"tls {}": "TLS needs a certificate; for a proxy that ends TLS add allow_non_tls: true",
+		"tls {}": "TLS needs a certificate; behind a proxy that terminates TLS, add allow_non_tls: true",
 		"tls { handshake_first: true }\nallow_non_tls: true":           "tls: handshake_first: without a certificate there is no handshake",
 		behindProxy + "https: \"127.0.0.1:-1\"":                        "https_port: it needs the certificate",
 		behindProxy + "websocket { port: -1 }":                         "there is no certificate; configure one, or no_tls",

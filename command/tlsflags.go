@@ -25,16 +25,16 @@ func (s *settings) tlsFlags() []cli.Flag {
 	f := &t.files
 	return []cli.Flag{
 		&cli.BoolFlag{Category: categoryTLS, Name: "tls",
-			Usage: "encrypt the connections of clients, as the other flags here do as well; --tls=false has a file not do it",
+			Usage: "encrypt client connections; implied by the other TLS flags; --tls=false overrides the configuration file",
 			Value: t.on, Destination: &t.on},
 		&cli.StringFlag{Category: categoryTLS, Name: "tlscert",
-			Usage: "`FILE` with the certificate of the server, and those that lead to its authority", Value: f.CertFile, Destination: &f.CertFile},
+			Usage: "`FILE` with the server's certificate chain", Value: f.CertFile, Destination: &f.CertFile},
 		&cli.StringFlag{Category: categoryTLS, Name: "tlskey",
-			Usage: "`FILE` with the private key of that", Value: f.KeyFile, Destination: &f.KeyFile},
+			Usage: "`FILE` with the private key for --tlscert", Value: f.KeyFile, Destination: &f.KeyFile},
 		&cli.BoolFlag{Category: categoryTLS, Name: "tlsverify",
-			Usage: "have clients present a certificate", Value: f.Verify, Destination: &f.Verify},
+			Usage: "require client certificates", Value: f.Verify, Destination: &f.Verify},
 		&cli.StringFlag{Category: categoryTLS, Name: "tlscacert",
-			Usage: "`FILE` with the authorities of certificates of clients", DefaultText: "those of the system", Value: f.CAFile, Destination: &f.CAFile},
+			Usage: "`FILE` with the CAs that verify client certificates", DefaultText: "system CAs", Value: f.CAFile, Destination: &f.CAFile},
 	}
 }
 
@@ -57,7 +57,7 @@ func (s *settings) applyTLSFlags() {
 func (s *settings) tlsError(err error) error {
 	if _, inFile := s.Where("tls"); inFile {
 		if !s.TLS.HasCertificate() && !s.AllowPlain {
-			err = fmt.Errorf("%w; for a proxy that ends TLS add allow_non_tls: true", err)
+			err = fmt.Errorf("%w; behind a proxy that terminates TLS, add allow_non_tls: true", err)
 		}
 		return s.withSource(fmt.Errorf("tls: %w", err))
 	}

@@ -51,7 +51,7 @@ func usageError(c *cli.Context, err error, isCommand bool) error {
 		case m[1] != "":
 			reason = value + " is neither true nor false"
 		case strings.HasPrefix(reason, "parse error"):
-			reason = value + " is not a value that it takes"
+			reason = value + " is not a valid value"
 		}
 		return errors.New(dashed(name) + ": " + reason)
 	}

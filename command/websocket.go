@@ -25,16 +25,16 @@ func (s *settings) webSocketFlags() []cli.Flag {
 		&cli.GenericFlag{Category: categoryWeb, Name: "ws_port",
 			Usage: "serve clients over WebSocket on this `PORT`, with the certificate of --tlscert", DefaultText: "off", Value: portValue{port: &w.Port}},
 		&cli.StringFlag{Category: categoryWeb, Name: "ws_host",
-			Usage: "listen for them on this `HOST`", DefaultText: "that of --addr", Value: w.Host, Destination: &w.Host},
+			Usage: "listen for WebSocket clients on this `HOST`", DefaultText: "same as --addr", Value: w.Host, Destination: &w.Host},
 		&cli.StringFlag{Category: categoryWeb, Name: "ws_advertise",
-			Usage: "tell them this `HOST:PORT` instead", Value: w.Advertise, Destination: &w.Advertise},
+			Usage: "advertise this `HOST:PORT` to WebSocket clients", Value: w.Advertise, Destination: &w.Advertise},
 		&cli.BoolFlag{Category: categoryWeb, Name: "ws_no_tls",
-			Usage: "serve them in clear, as behind a proxy that encrypts", Value: w.NoTLS, Destination: &w.NoTLS},
+			Usage: "serve WebSocket without TLS, for example behind a TLS proxy", Value: w.NoTLS, Destination: &w.NoTLS},
 		&cli.GenericFlag{Category: categoryWeb, Name: "ws_origins",
-			Usage:       "the only pages of browsers that may connect, such as https://example.com, separated by commas, `ORIGINS`",
+			Usage:       "web origins that may connect, such as https://example.com, separated by commas, `ORIGINS`",
 			DefaultText: "all", Value: originsValue{&w.AllowedOrigins, new(bool)}},
 		&cli.BoolFlag{Category: categoryWeb, Name: "ws_compression",
-			Usage: "compress for clients that want it", Value: w.Compression, Destination: &w.Compression},
+			Usage: "compress for clients that request it", Value: w.Compression, Destination: &w.Compression},
 	}
 }
 
@@ -67,7 +67,7 @@ func (s *settings) prepareWebSocket() (err error) {
 		files = &shared
 	}
 	if _, inFile := s.Where("websocket"); files == nil && !w.NoTLS && !inFile {
-		return errors.New("--ws_port: there is no certificate, give --tlscert and --tlskey, or --ws_no_tls to serve clients in clear")
+		return errors.New("--ws_port: there is no certificate, give --tlscert and --tlskey, or --ws_no_tls to serve clients without TLS")
 	}
 	if w.TLS, err = tlsOptions(files, certs.Load); err != nil {
 		return s.withSource(fmt.Errorf("websocket tls: %w", err))

@@ -57,7 +57,7 @@ func TestWebSocketFile(t *testing.T) {
 	echoOver(t, s.urls.WebSocket[0], nats.RootCAs(a.CAFile))
 	echoOver(t, s.urls.WebSocket[0], nats.RootCAs(a.CAFile), nats.UserInfo("sys", "s3cret"))
 	if _, err := nats.Connect(s.url()); err == nil {
-		t.Error("others need no user either")
+		t.Error("the client port accepts a client without credentials")
 	}
 }
 
@@ -68,7 +68,7 @@ func TestWebSocketErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ args, want string }{
-		{"--ws_port 8080", "--ws_port: there is no certificate, give --tlscert and --tlskey, or --ws_no_tls to serve clients in clear"},
+		{"--ws_port 8080", "--ws_port: there is no certificate, give --tlscert and --tlskey, or --ws_no_tls to serve clients without TLS"},
 		{"--ws_no_tls", "--ws_port: 0 is not a port"},
 		{"--ws_port 8080 --ws_no_tls --ws_origins example.com", `--ws_origins: "example.com" is not an origin, write it like https://example.com`},
 		{"--ws_port 8080 --ws_no_tls --ws_advertise a:b", `--ws_advertise: "b" is not a port`},

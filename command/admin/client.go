@@ -35,8 +35,8 @@ func newClient(std console.Streams) *client { return &client{Streams: std} }
 // flags returns more, followed by the flags that all admin commands share.
 func (a *client) flags(more ...cli.Flag) []cli.Flag {
 	return append(more, &cli.StringFlag{Category: "Connection", Name: "node", EnvVars: []string{"SHOAL_NODE"},
-		Usage:       "talk to the server with this client port, or at this admin socket, `PORT|SOCKET`",
-		DefaultText: "the only one that runs, or 4222", Destination: &a.server})
+		Usage:       "select the server by its client port or admin socket, `PORT|SOCKET`",
+		DefaultText: "the only running server, or 4222", Destination: &a.server})
 }
 
 // socket returns the socket path of the selected server.
@@ -67,7 +67,7 @@ func (a *client) socket() (string, error) {
 	case slices.Contains(ports, node.DefaultPort):
 		return socketPath(dir, node.DefaultPort), nil
 	}
-	return "", fmt.Errorf("--node: several servers run here, say which: %s", strings.Trim(fmt.Sprint(ports), "[]"))
+	return "", fmt.Errorf("--node: several servers are running, choose one: %s", strings.Trim(fmt.Sprint(ports), "[]"))
 }
 
 // scanSockets returns the client ports of the servers that listen in dir, and removes stale sockets. The
@@ -149,7 +149,7 @@ func (a *client) call(ctx context.Context, method, path string, in, out any) err
 	if response.StatusCode != http.StatusOK {
 		var refused errorResponse
 		if json.Unmarshal(text, &refused) != nil || refused.Error == "" {
-			return fmt.Errorf("%s: answers %s", socket, response.Status)
+			return fmt.Errorf("%s: unexpected response %s", socket, response.Status)
 		}
 		return errors.New(refused.Error)
 	}
@@ -172,9 +172,9 @@ func socketError(socket string, err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("--node: %s may only be used by the user that the server runs as", socket)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%s: no answer in time", socket)
+		return fmt.Errorf("%s: the request timed out", socket)
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%s: the server has stopped meanwhile", socket)
+		return fmt.Errorf("%s: the server stopped before it responded", socket)
 	}
 	return fmt.Errorf("%s: %w", socket, console.Cause(err))
 }

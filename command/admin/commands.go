@@ -56,9 +56,9 @@ func joinCommand(std console.Streams) *cli.Command {
 	a := newClient(std)
 	return &cli.Command{
 		Name:        "join",
-		Usage:       "have a running server join others",
+		Usage:       "join a running server to a cluster",
 		ArgsUsage:   "ADDR",
-		Description: "ADDR is a cluster address as --join takes it. The server goes on trying it as long as it runs.",
+		Description: "ADDR is a cluster address, as for --join. If it is unreachable, the server keeps retrying.",
 		Flags:       a.flags(),
 		Action: func(c *cli.Context) error {
 			if err := cmdline.ExactArgs(c, 1); err != nil {
@@ -82,9 +82,9 @@ func reloadCommand(std console.Streams) *cli.Command {
 	a := newClient(std)
 	return &cli.Command{
 		Name:  "reload",
-		Usage: "have a running server read its configuration again",
-		Description: "All of it counts from then on, or nothing: what is wrong is told here and in the log of the server. " +
-			"It does the same as signal HUP.",
+		Usage: "reload the configuration of a running server",
+		Description: "Applies the whole configuration or, on an error, none of it. Errors appear here and in the server's log. The " +
+			"signal HUP does the same.",
 		Flags: a.flags(),
 		Action: func(c *cli.Context) error {
 			if err := cmdline.ExactArgs(c, 0); err != nil {

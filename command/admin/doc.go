@@ -2,7 +2,7 @@
 //
 // The server opens the socket before it starts and publishes it when it is ready:
 //
-//	socket, err := admin.Listen(flag, port)
+//	socket, err := admin.Listen(flag, port) // nil if the flag is "off"
 //	defer socket.Close()
 //	err = socket.Publish(port, &admin.Server{Node: n, ...})
 //

@@ -18,11 +18,12 @@ func leaveCommand(std console.Streams) *cli.Command {
 	a := newClient(std)
 	var now bool
 	return &cli.Command{
-		Name:        "leave",
-		Usage:       "have a server leave the cluster and end",
-		ArgsUsage:   "[SERVER]",
-		Description: "SERVER is the name or the address of any server of the cluster, as shoal members has them; without it, it is the one that is talked to. Its clients are sent to other servers first, one by one, as with --signal ldm.",
-		Flags:       a.flags(&cli.BoolFlag{Name: "now", Usage: "close all connections at once", Destination: &now}),
+		Name:      "leave",
+		Usage:     "remove a server from the cluster and stop it",
+		ArgsUsage: "[SERVER]",
+		Description: "SERVER is a name or address from shoal members. The default is the server that --node selects. The server " +
+			"first moves its clients to other servers, one by one, as with --signal ldm.",
+		Flags: a.flags(&cli.BoolFlag{Name: "now", Usage: "close all connections at once", Destination: &now}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				if err := cmdline.ExactArgs(c, 1); err != nil {
@@ -33,9 +34,9 @@ func leaveCommand(std console.Streams) *cli.Command {
 			if err := a.call(c.Context, http.MethodPost, "/leave", leaveRequest{c.Args().First(), now}, &got); err != nil {
 				return err
 			}
-			text := "%s leaves, and sends its %s elsewhere\n"
+			text := "%s is leaving and moving its %s to other servers\n"
 			if now {
-				text = "%s stops, and closes its %s\n"
+				text = "%s is stopping and disconnecting its %s\n"
 			}
 			_, err := fmt.Fprintf(a.Out, text, got.Server, console.Plural(int(got.Connections), "client"))
 			return err
@@ -49,13 +50,13 @@ func drainCommand(std console.Streams) *cli.Command {
 	var force, wait bool
 	return &cli.Command{
 		Name:      "drain",
-		Usage:     "send the clients of a server elsewhere, until undrain",
+		Usage:     "move a server's clients to other servers",
 		ArgsUsage: "SERVER",
-		Description: "SERVER is the name or the address of any server of the cluster, as shoal members has them. It refuses new clients and closes the " +
-			"connections of those it has one by one, but does not end.",
+		Description: "SERVER is a name or address from shoal members. The server refuses new clients and closes existing " +
+			"connections one by one, but keeps running. shoal undrain reverses this.",
 		Flags: a.flags(
-			&cli.BoolFlag{Name: "force", Usage: "although another one drains, or there is no other", Destination: &force},
-			&cli.BoolFlag{Name: "wait", Usage: "return when it has no clients any more", Destination: &wait},
+			&cli.BoolFlag{Name: "force", Usage: "drain even if another server is draining or no other server exists", Destination: &force},
+			&cli.BoolFlag{Name: "wait", Usage: "wait until the server has no clients", Destination: &wait},
 		),
 		Action: func(c *cli.Context) error {
 			if err := cmdline.ExactArgs(c, 1); err != nil {
@@ -66,13 +67,13 @@ func drainCommand(std console.Streams) *cli.Command {
 				return err
 			}
 			if !wait {
-				_, err := fmt.Fprintf(a.Out, "%s drains, shoal undrain %s takes it back\n", got.Server, c.Args().First())
+				_, err := fmt.Fprintf(a.Out, "%s is draining; shoal undrain %s reverses this\n", got.Server, c.Args().First())
 				return err
 			}
 			if err := a.waitDrained(c.Context, got.ID, got.Server); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(a.Out, "%s has no clients any more, shoal undrain %s takes it back\n", got.Server, c.Args().First())
+			_, err := fmt.Fprintf(a.Out, "%s has no clients left; shoal undrain %s reverses this\n", got.Server, c.Args().First())
 			return err
 		},
 	}
@@ -90,16 +91,16 @@ func (a *client) waitDrained(ctx context.Context, id, name string) error {
 		i := slices.IndexFunc(list.Members, func(m memberRow) bool { return m.ID == id && m.Liveness != "left" })
 		switch {
 		case i < 0:
-			return fmt.Errorf("%s has left meanwhile", name)
+			return fmt.Errorf("%s left the cluster while draining", name)
 		case list.Members[i].Connections == nil: // no status this time; retry
 		case !list.Members[i].Draining:
-			return fmt.Errorf("%s was told to take clients again", name)
+			return fmt.Errorf("%s is no longer draining", name)
 		case *list.Members[i].Connections == 0:
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("interrupted, %s goes on draining", name)
+			return fmt.Errorf("interrupted, %s is still draining", name)
 		case <-time.After(watchInterval / 4):
 		}
 	}
@@ -110,7 +111,7 @@ func undrainCommand(std console.Streams) *cli.Command {
 	a := newClient(std)
 	return &cli.Command{
 		Name:      "undrain",
-		Usage:     "have a server that drains take clients again",
+		Usage:     "let a drained server accept clients again",
 		ArgsUsage: "SERVER",
 		Flags:     a.flags(),
 		Action: func(c *cli.Context) error {
@@ -121,7 +122,7 @@ func undrainCommand(std console.Streams) *cli.Command {
 			if err := a.call(c.Context, http.MethodPost, "/undrain", drainRequest{Server: c.Args().First()}, &got); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(a.Out, "%s takes clients again\n", got.Server)
+			_, err := fmt.Fprintf(a.Out, "%s accepts clients again\n", got.Server)
 			return err
 		},
 	}

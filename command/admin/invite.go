@@ -18,10 +18,10 @@ func inviteCommand(std console.Streams) *cli.Command {
 	var tokenOnly bool
 	return &cli.Command{
 		Name:  "invite",
-		Usage: "print the command with which another server joins the cluster",
-		Description: "The command has a token with addresses of the cluster, its password, and its keys of gossip if it has some. " +
-			"Whoever has it can join, so keep it as secret as the password. It works until the password is changed.",
-		Flags: a.flags(&cli.BoolFlag{Name: "token", Usage: "print the token alone, for " + secrets.InviteVariable + " or a file", Destination: &tokenOnly}),
+		Usage: "print a command that adds a server to the cluster",
+		Description: "The printed command contains a token with the cluster's addresses, password and any gossip keys. Anyone with " +
+			"the token can join, so keep it as secret as the password. It is valid until the password changes.",
+		Flags: a.flags(&cli.BoolFlag{Name: "token", Usage: "print only the token, for " + secrets.InviteVariable + " or a file", Destination: &tokenOnly}),
 		Action: func(c *cli.Context) error {
 			if err := cmdline.ExactArgs(c, 0); err != nil {
 				return err
@@ -46,7 +46,7 @@ func (a *client) showInvitation(got *inviteResponse, tokenOnly bool) error {
 	}
 	var notes []string
 	if console.IsTerminal(a.Out) {
-		notes = append(notes, "Run this on the next machine. Whoever has it can join the cluster and read every message, so keep it secret.",
+		notes = append(notes, "Run this on the next machine. Anyone who has it can join the cluster and read every message, so keep it secret.",
 			"A second server on the same machine needs other ports: add -p 4333 --cluster nats://:6333")
 	}
 	if got.Local {
@@ -54,7 +54,7 @@ func (a *client) showInvitation(got *inviteResponse, tokenOnly bool) error {
 			"or with --cluster_advertise, to invite others.")
 	}
 	if got.TLS {
-		notes = append(notes, "The servers of this cluster talk over TLS: the next one also needs a configuration file with "+
+		notes = append(notes, "The servers of this cluster use TLS: the new server also needs a configuration file with "+
 			"cluster { tls { ... } }, a certificate and its key, and the ca_file.")
 	}
 	if len(notes) > 0 {

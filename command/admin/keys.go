@@ -26,13 +26,14 @@ func keysCommand(std console.Streams) *cli.Command {
 	k := &keys{client: newClient(std)}
 	return &cli.Command{
 		Name:      "keys",
-		Usage:     "make a key for gossip; list, install, use, remove or rotate those of a cluster",
+		Usage:     "generate, list, install, use, remove or rotate gossip keys",
 		ArgsUsage: "ACTION [KEY]",
-		Description: "generate prints a new key, which belongs into the file of --gossip_key or into " + secrets.GossipKeyVariable + ". " +
-			"list shows which servers have which keys, by fingerprint. install FILE gives all servers the key in a file, " +
-			"or in standard input if FILE is -. use FINGERPRINT has all encrypt with that key. remove FINGERPRINT has all " +
-			"forget it; this is refused while a server could not come back without it. rotate does all of that: it makes " +
-			"a key, and in the end all servers have that one and no other.",
+		Description: "generate prints a new key for the --gossip_key file or for " + secrets.GossipKeyVariable + ".\n" +
+			"list shows the fingerprints of the keys and the servers that have them.\n" +
+			"install FILE sends the key in FILE to all servers; - reads standard input.\n" +
+			"use FINGERPRINT switches encryption to that key on all servers.\n" +
+			"remove FINGERPRINT deletes the key from all servers, unless a server needs it to rejoin.\n" +
+			"rotate combines these steps and leaves all servers with one new key.",
 		Flags: k.flags(&cli.BoolFlag{Name: "yes", Usage: "rotate without asking", Destination: &k.yes}),
 		Action: func(c *cli.Context) error {
 			action, ok := k.actions()[c.Args().First()]
@@ -71,7 +72,7 @@ func (k *keys) actions() map[string]keyAction {
 		"rotate":   {do: func(ctx context.Context, _ string) error { return k.rotate(ctx) }},
 		"install":  {1, "the file with the key, or - for standard input", k.install},
 		"use":      {1, "the fingerprint of the key, see shoal keys list", k.fingerprintAction("use", "All servers encrypt with %s\n")},
-		"remove":   {1, "the fingerprint of the key, see shoal keys list", k.fingerprintAction("remove", "All servers have forgotten %s\n")},
+		"remove":   {1, "the fingerprint of the key, see shoal keys list", k.fingerprintAction("remove", "All servers have removed %s\n")},
 	}
 }
 
@@ -109,7 +110,7 @@ func (k *keys) list(ctx context.Context) error {
 		return err
 	}
 	for name, why := range got.Silent {
-		fmt.Fprintf(k.Out, "%s did not tell: %s\n", name, why)
+		fmt.Fprintf(k.Out, "%s did not respond: %s\n", name, why)
 	}
 	return nil
 }
@@ -130,7 +131,7 @@ func missingFrom(list keyList, holders []string) []string {
 
 func (k *keys) install(ctx context.Context, file string) error {
 	if _, err := secrets.ParseKey(file); err == nil {
-		return errors.New("install: takes the name of a file, not a key: everybody on this machine may see arguments")
+		return errors.New("install: takes the name of a file, not a key: other users can see arguments")
 	}
 	var text []byte
 	var err error
@@ -153,7 +154,7 @@ func (k *keys) install(ctx context.Context, file string) error {
 	if err := k.call(ctx, http.MethodPost, "/keys/install", keyRequest{Key: list[0]}, nil); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(k.Out, "All servers know %s; shoal keys use %s has them encrypt with it\n", name, name)
+	_, err = fmt.Fprintf(k.Out, "All servers know %s; shoal keys use %s switches encryption to it\n", name, name)
 	return err
 }
 
@@ -165,29 +166,29 @@ func (k *keys) rotate(ctx context.Context) error {
 		return err
 	}
 	for name, why := range old.Silent {
-		return fmt.Errorf("rotate: %s did not tell its keys: %s", name, why)
+		return fmt.Errorf("rotate: %s did not report its keys: %s", name, why)
 	}
 	if !k.yes {
-		fmt.Fprint(k.Out, "All servers are going to encrypt gossip with a new key, and to forget the one they have. Go on? [y/N] ")
+		fmt.Fprint(k.Out, "All servers will encrypt gossip with a new key and remove their old keys. Continue? [y/N] ")
 		line, _ := bufio.NewReader(k.In).ReadString('\n') // EOF means no
 		if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
-			return errors.New("rotate: nothing was changed; --yes does not ask")
+			return errors.New("rotate: nothing was changed; --yes skips the confirmation")
 		}
 	}
 	key := make([]byte, keyBytes)
 	rand.Read(key)
 	name := membership.Fingerprint(key)
 	if err := k.call(ctx, http.MethodPost, "/keys/install", keyRequest{Key: key}, nil); err != nil {
-		return fmt.Errorf("rotate: key %s is new, but is not in use: %w; when that is mended, "+
+		return fmt.Errorf("rotate: key %s is new, but is not in use: %w; fix that, then run "+
 			"shoal keys use %s and remove the others", name, err, name)
 	}
 	if err := k.call(ctx, http.MethodPost, "/keys/use", keyRequest{Fingerprint: name}, nil); err != nil {
-		return fmt.Errorf("rotate: all servers know the new key %s: %w; when that is mended, "+
+		return fmt.Errorf("rotate: all servers know the new key %s: %w; fix that, then run "+
 			"shoal keys use %s and remove the others", name, err, name)
 	}
 	for _, other := range old.Keys {
 		if err := k.call(ctx, http.MethodPost, "/keys/remove", keyRequest{Fingerprint: other.Fingerprint}, nil); err != nil {
-			return fmt.Errorf("rotate: the new key %s is in use: %w; when that is mended, shoal keys remove %s",
+			return fmt.Errorf("rotate: the new key %s is in use: %w; fix that, then run shoal keys remove %s",
 				name, err, other.Fingerprint)
 		}
 	}

@@ -28,16 +28,16 @@ func membersCommand(std console.Streams) *cli.Command {
 	return &cli.Command{
 		Name:  "members",
 		Usage: "show the servers of the cluster",
-		Description: "ADDRESS is where other servers reach it, which --routes and --join take. SINCE is how long ago it was started, or, if it " +
-			"is not there or does not answer, how long that has been so; of a nats-server it is the age of the route. A nats-server " +
-			"without a name is called by its address for clients. " +
-			"The exit status is 1 if a server is missing: it has failed, it does not answer, or routes names it and there is " +
-			"no route to it. One that was stopped has left, and is not missing. It is also 1 if two servers do not reach each other. " +
-			"With --json and --drift the status is that of the question alone.",
+		Description: "ADDRESS is the cluster address, as used by --routes and --join. SINCE is the uptime of a running server, the " +
+			"downtime of an absent server, or the age of the route to a nats-server. An unnamed nats-server is listed by its " +
+			"client address.\n" +
+			"The exit status is 1 if two servers cannot reach each other or a server is missing. A server is missing if it " +
+			"has failed, does not answer, or is a configured route that is not connected. A server that was stopped cleanly " +
+			"is not missing. With --json or --drift, the exit status shows only whether the query succeeded.",
 		Flags: a.flags(
-			&cli.BoolFlag{Name: "all", Usage: "also those that have left, or whose place another one has taken", Destination: &all},
-			&cli.BoolFlag{Name: "drift", Usage: "show in what their settings differ instead", Destination: &drift},
-			&cli.BoolFlag{Name: "watch", Usage: "show it again every second, until ctrl-C", Destination: &watch},
+			&cli.BoolFlag{Name: "all", Usage: "include servers that have left or were replaced", Destination: &all},
+			&cli.BoolFlag{Name: "drift", Usage: "show the settings that differ between servers", Destination: &drift},
+			&cli.BoolFlag{Name: "watch", Usage: "refresh every second, until ctrl-C", Destination: &watch},
 			&cli.BoolFlag{Name: "json", Usage: "write JSON", Destination: &asJSON},
 		),
 		Action: func(c *cli.Context) error {
@@ -224,7 +224,7 @@ func showMembers(w io.Writer, list *memberList, asJSON, drift bool, now time.Tim
 
 func showDrift(w io.Writer, list *memberList) error {
 	if len(list.Drift) == 0 {
-		text := "There is no other server to differ from.\n"
+		text := "There is no other server to compare with.\n"
 		n := 0
 		for _, m := range list.Members {
 			if m.Connections != nil {

@@ -31,7 +31,7 @@ type peerError struct {
 
 func (e *peerError) Error() string {
 	return fmt.Sprintf("%s belongs to user %d, but %s to user %d: anybody could pretend to be a server there; "+
-		"have --admin_socket of the server be in a directory of its own user", e.path, e.uid, filepath.Dir(e.path), e.dirOwner)
+		"put the server's --admin_socket in a directory that its user owns", e.path, e.uid, filepath.Dir(e.path), e.dirOwner)
 }
 
 // checkPeer returns an error unless the listener belongs to this user, to root or to the owner of the
@@ -40,7 +40,7 @@ func (e *peerError) Error() string {
 func checkPeer(nc *net.UnixConn, path string) error {
 	uid, err := peerUser(nc, path)
 	if err != nil {
-		return fmt.Errorf("cannot find out whose server it is: %w", err)
+		return fmt.Errorf("cannot identify the owner of the socket: %w", err)
 	}
 	if uid == 0 || uid == os.Getuid() {
 		return nil

@@ -14,7 +14,7 @@ import (
 // TestAdminPeer connects as root to the sockets of another user.
 func TestAdminPeer(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("only root can be somebody else")
+		t.Skip("only root can switch users")
 	}
 	const somebody = 12345
 	for _, tt := range []struct {
@@ -24,7 +24,7 @@ func TestAdminPeer(t *testing.T) {
 		fine  bool
 	}{
 		{"in a directory of the server's user", somebody, 0o755, true},
-		{"where everybody may write", 0, 0o777 | os.ModeSticky, false},
+		{"in a world-writable directory", 0, 0o777 | os.ModeSticky, false},
 		{"in a directory of a third user", somebody + 1, 0o777, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -133,7 +133,7 @@ func (s *Server) handler() http.Handler {
 
 func decodeRequest(r *http.Request, req any) error {
 	if err := json.NewDecoder(r.Body).Decode(req); err != nil {
-		return fmt.Errorf("the order makes no sense: %w", err)
+		return fmt.Errorf("invalid request: %w", err)
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (s *Server) findServer(text string) (id, name string, err error) {
 		case 1:
 			return found[0].id, found[0].name, nil
 		default:
-			return "", "", fmt.Errorf("%q is the name of several servers, give the address of one as shoal members has it", text)
+			return "", "", fmt.Errorf("%q is the name of several servers, use an address from shoal members", text)
 		}
 	}
 	return "", "", fmt.Errorf("no server of the cluster is called %q, see shoal members", text)
@@ -214,7 +214,7 @@ func (s *Server) rtt(_ context.Context, r *http.Request) (any, error) {
 	}
 	d, ok := c.RTT(from, to)
 	if !ok {
-		return nil, fmt.Errorf("nothing is known yet of the way between %s and %s, wait a few seconds", fromName, toName)
+		return nil, fmt.Errorf("there is no estimate yet for the round trip between %s and %s, wait a few seconds", fromName, toName)
 	}
 	resp := rttResponse{From: fromName, To: toName, Estimated: console.FormatRTT(d)}
 	if from == to {
@@ -238,7 +238,7 @@ func (s *Server) join(ctx context.Context, r *http.Request) (any, error) {
 		}
 	}
 	if err := c.Join(ctx, req.Addrs); err != nil {
-		return nil, fmt.Errorf("%w; it is going to be tried again", err)
+		return nil, fmt.Errorf("%w; the server will retry", err)
 	}
 	return struct{}{}, nil
 }
@@ -260,7 +260,7 @@ func (s *Server) leave(ctx context.Context, r *http.Request) (any, error) {
 		}
 	}
 	if !s.Leave(req.Now) {
-		return nil, errors.New("the server leaves already, an interrupt stops it at once")
+		return nil, errors.New("the server is already leaving, an interrupt stops it immediately")
 	}
 	return leaveResponse{s.Node.Name(), s.Node.Stats().Connections}, nil
 }

@@ -30,13 +30,13 @@ func (s *Server) invite(context.Context, *http.Request) (any, error) {
 	c := s.ClusterOptions()
 	switch {
 	case s.Node.ClusterAddr() == nil:
-		return nil, errors.New("this server has no cluster port: restart it with --cluster_pass_file FILE, which makes a password as well")
+		return nil, errors.New("this server has no cluster port: restart it with --cluster_pass_file FILE, which also creates a password")
 	case c.Password == "" && c.User != "":
-		return nil, errors.New("this cluster knows its servers by their certificates: give the next one its own, and the same configuration file")
+		return nil, errors.New("this cluster authenticates servers by certificate: give the new server a certificate and the same configuration file")
 	case c.Password == "":
-		return nil, errors.New("this cluster has no password: restart all its servers with --cluster_pass_file FILE, whose content is the same")
+		return nil, errors.New("this cluster has no password: restart all its servers with --cluster_pass_file FILE, using the same password")
 	case auth.IsHash(c.Password):
-		return nil, errors.New("this server knows only a hash of the cluster's password: ask one that has it in clear text")
+		return nil, errors.New("this server knows only a hash of the cluster's password: run shoal invite on a server that has the plain password")
 	case !utf8.ValidString(c.User + c.Password + c.Name):
 		return nil, errors.New("the user, password or name of this cluster is not UTF-8: give the next server the same configuration file")
 	}

@@ -75,7 +75,7 @@ func (s *Server) changeKeys(change func(context.Context, *membership.Keyring, *k
 
 // errDerivedKey rejects changes to a key derived from the password. The next start would derive the old key
 // again.
-var errDerivedKey = errors.New("the gossip key is made from the password of the cluster: change that, or give all servers a --gossip_key")
+var errDerivedKey = errors.New("the gossip key is derived from the cluster password: change the password, or give all servers a --gossip_key")
 
 // keyError replaces the error for unencrypted gossip with advice.
 func keyError(err error) error {

@@ -37,7 +37,7 @@ func socketPath(dir string, port int) string { return filepath.Join(dir, strconv
 // createDir creates the socket directory and checks that it is private.
 func createDir(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("cannot make %s: %w", dir, console.Cause(err))
+		return fmt.Errorf("cannot create %s: %w", dir, console.Cause(err))
 	}
 	return checkDir(dir)
 }
@@ -46,11 +46,11 @@ func createDir(dir string) error {
 func checkDir(dir string) error {
 	info, err := os.Lstat(dir)
 	if err != nil {
-		return fmt.Errorf("cannot look at %s: %w", dir, console.Cause(err))
+		return fmt.Errorf("cannot access %s: %w", dir, console.Cause(err))
 	}
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	if !info.IsDir() || !ok || int(owner.Uid) != os.Getuid() || info.Mode().Perm()&0o077 != 0 {
-		return fmt.Errorf("%s is not a directory of this user alone, so others could pretend to be a server there; "+
+		return fmt.Errorf("%s is not a private directory of this user, so others could pretend to be a server there; "+
 			"remove it, or set XDG_RUNTIME_DIR to another one", dir)
 	}
 	return nil
@@ -113,7 +113,7 @@ func (s *Socket) open() error {
 	}
 	tempDir, err := os.MkdirTemp(s.dir, ".s*") // with mode 0700
 	if err != nil {
-		return fmt.Errorf("cannot make a socket in %s: %w", s.dir, console.Cause(err))
+		return fmt.Errorf("cannot create a socket in %s: %w", s.dir, console.Cause(err))
 	}
 	s.tempDir = tempDir
 	path := filepath.Join(tempDir, "s")
@@ -128,7 +128,7 @@ func (s *Socket) open() error {
 	}
 	if err != nil {
 		s.Close()
-		return fmt.Errorf("cannot make a socket in %s: %w", s.dir, console.Cause(err))
+		return fmt.Errorf("cannot create a socket in %s: %w", s.dir, console.Cause(err))
 	}
 	return nil
 }
@@ -136,18 +136,18 @@ func (s *Socket) open() error {
 // checkPath returns an error if the socket cannot be placed at its path.
 func (s *Socket) checkPath() error {
 	if len(s.path) > maxSocketPath {
-		return fmt.Errorf("%s is too long for a socket, %d bytes are possible", s.path, maxSocketPath)
+		return fmt.Errorf("%s is too long for a socket, the limit is %d bytes", s.path, maxSocketPath)
 	}
 	info, err := os.Lstat(s.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		return fmt.Errorf("cannot look at %s: %w", s.path, console.Cause(err))
+		return fmt.Errorf("cannot access %s: %w", s.path, console.Cause(err))
 	case info.Mode()&fs.ModeSocket == 0:
-		return fmt.Errorf("%s is there and is no socket, take another path", s.path)
+		return fmt.Errorf("%s exists and is not a socket, choose another path", s.path)
 	case isLive(s.path):
-		return fmt.Errorf("%s belongs to a server that runs, take another path", s.path)
+		return fmt.Errorf("%s belongs to a running server, choose another path", s.path)
 	}
 	return nil
 }

@@ -41,10 +41,9 @@ func benchCommand(std console.Streams) *cli.Command {
 		Name:      "bench",
 		Usage:     "measure throughput and latency of a server",
 		ArgsUsage: "[SUBJECT]",
-		Description: "Publishes to SUBJECT, or to one that nobody else uses, and measures how fast the messages " +
-			"reach the subscribers. Every message is checked: if one is lost, repeated or out of order, the " +
-			"status is 1. Clients are spread over several servers if there are several. ctrl-C ends early, with " +
-			"the results so far.",
+		Description: "Publishes to SUBJECT, or to a random subject, and measures how fast the messages reach the subscribers. The " +
+			"exit status is 1 if any message is lost, duplicated or out of order. With several servers, the clients are " +
+			"spread over all of them. ctrl-C stops early and prints the results so far.",
 		Flags:  append(b.flags(), b.client.flags()...),
 		Action: b.run,
 	}
@@ -59,19 +58,20 @@ func (b *bench) flags() []cli.Flag {
 	c := &b.config
 	return []cli.Flag{
 		number("pubs", "`N` publishers, or requesters", "", &c.Pubs, 1, maxClients),
-		number("subs", "`N` subscribers, each of which gets every message; 0 measures publishing alone", "", &c.Subs, 0, maxClients),
-		&cli.StringFlag{Category: load, Name: "queue", Usage: "share the messages among the subscribers, as this `GROUP`", Destination: &c.Group},
-		&cli.BoolFlag{Category: load, Name: "request", Usage: "send requests; the subscribers answer them, or with --subs 0 a service that is there already", Destination: &b.request},
+		number("subs", "`N` subscribers, each of which gets every message; 0 measures only publishing", "", &c.Subs, 0, maxClients),
+		&cli.StringFlag{Category: load, Name: "queue", Usage: "put the subscribers in this queue `GROUP`", Destination: &c.Group},
+		&cli.BoolFlag{Category: load, Name: "request", Usage: "send requests to the subscribers or, with --subs 0, to an existing service", Destination: &b.request},
 		&cli.GenericFlag{Category: load, Name: "size", Usage: "`SIZE` of a message", Value: cmdline.Size(&c.Size, 64<<20)},
 		number("subjects", "publish to `N` different subjects in turn, SUBJECT.0 and so on", "", &c.Subjects, 1, 1_000_000),
-		number("msgs", "end after `N` messages of all publishers together", "no limit", &c.Msgs, 1, math.MaxInt32),
-		&cli.GenericFlag{Category: load, Name: "duration", Usage: "end after this `TIME`", Value: cmdline.Duration(&c.Duration)},
-		&cli.GenericFlag{Category: load, Name: "warmup", Usage: "publish for this `TIME` before measuring, 0 for not at all", Value: cmdline.DurationOrZero(&c.Warmup)},
-		number("rate", "publish `N` messages per second, all publishers together; latency counts from when a message was due", "full speed", &c.Rate, 1, 100_000_000),
-		number("in_flight", "at full speed, publishers wait when `N` of their messages have not arrived yet", "1 request, or some MB of messages", &c.InFlight, 1, 10_000_000),
+		number("msgs", "stop after `N` messages in total", "no limit", &c.Msgs, 1, math.MaxInt32),
+		&cli.GenericFlag{Category: load, Name: "duration", Usage: "stop after this `TIME`", Value: cmdline.Duration(&c.Duration)},
+		&cli.GenericFlag{Category: load, Name: "warmup", Usage: "publish for this `TIME` before measuring; 0 skips the warmup", Value: cmdline.DurationOrZero(&c.Warmup)},
+		number("rate", "publish `N` messages per second in total; latency counts from when a message was due", "full speed", &c.Rate, 1, 100_000_000),
+		number("in_flight", "at full speed, publishers wait when `N` of their messages have not arrived yet",
+			"1 request, or a few MB of messages", &c.InFlight, 1, 10_000_000),
 		&cli.BoolFlag{Category: shown, Name: "json", Usage: "write the results as a JSON object", Destination: &b.json},
-		&cli.BoolFlag{Category: shown, Name: "csv", Usage: "write the results as a line of CSV, below one with names", Destination: &b.csv},
-		&cli.BoolFlag{Category: shown, Name: "no_progress", Usage: "show no progress bar, as when standard error is no terminal", Destination: &b.noProgress},
+		&cli.BoolFlag{Category: shown, Name: "csv", Usage: "write the results as CSV with a header line", Destination: &b.csv},
+		&cli.BoolFlag{Category: shown, Name: "no_progress", Usage: "hide the progress bar; it appears only on a terminal", Destination: &b.noProgress},
 	}
 }
 
@@ -108,13 +108,13 @@ func (b *bench) configure(ctx *cli.Context) error {
 	case ctx.NArg() > 1:
 		return checkArgs(ctx, 0, 1)
 	case b.json && b.csv:
-		return errors.New("--json: excludes --csv, results are written once")
+		return errors.New("--json: cannot be combined with --csv")
 	case ctx.IsSet("msgs") && ctx.IsSet("duration"):
-		return errors.New("--msgs: excludes --duration, a run ends after so many messages or so much time")
+		return errors.New("--msgs: cannot be combined with --duration")
 	case ctx.IsSet("rate") && ctx.IsSet("in_flight"):
-		return errors.New("--in_flight: is for full speed, with --rate the clock decides")
+		return errors.New("--in_flight: cannot be combined with --rate, it applies only at full speed")
 	case b.request && c.Subs == 0 && ctx.NArg() == 0:
-		return errors.New("--subs: without responders, requests need the SUBJECT of a service that is there")
+		return errors.New("--subs: without responders, requests need the SUBJECT of an existing service")
 	case b.request:
 		c.Mode = loadtest.Request
 	case c.Group != "":

@@ -107,13 +107,13 @@ func TestReportFitsATerminal(t *testing.T) {
 			}
 		}
 		for _, part := range []string{"1000 publishers, 1000 subscribers in a queue group, 1000 subjects", "until interrupted", "The client is the limit",
-			"1,234,567 missing, 2 delivered more than once, 3 out of order. 4 of somebody", "p99.9", "each: min / avg / max"} {
+			"1,234,567 missing, 2 delivered more than once, 3 out of order. 4 from other publishers", "p99.9", "each: min / avg / max"} {
 			if !strings.Contains(strings.Join(strings.Fields(text), " "), part) {
 				t.Errorf("the report lacks %q:\n%s", part, text)
 			}
 		}
 		if !style.unicode && strings.IndexFunc(text, func(r rune) bool { return r > 127 }) >= 0 {
-			t.Errorf("plain text is not:\n%s", text)
+			t.Errorf("the plain report is not ASCII:\n%s", text)
 		}
 	}
 }
@@ -125,8 +125,8 @@ func TestVerdict(t *testing.T) {
 	}{
 		{loadtest.Result{Subscribers: 1}, "Every message arrived once and in order."},
 		{loadtest.Result{Mode: loadtest.Request}, "Every request got one reply."},
-		{loadtest.Result{}, "Nobody subscribed, so only the server knows what arrived."},
-		{loadtest.Result{Error: "x"}, "The run did not end as it should."},
+		{loadtest.Result{}, "There were no subscribers, so delivery was not checked."},
+		{loadtest.Result{Error: "x"}, "The run ended with an error."},
 		{loadtest.Result{Checks: loadtest.Checks{Duplicated: 1}}, "0 missing, 1 delivered more than once, 0 out of order."},
 	} {
 		if _, got := verdict(&tt.result); got != tt.want {

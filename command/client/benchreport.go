@@ -33,7 +33,7 @@ func report(style style, r *loadtest.Result) string {
 	}
 	coloredParagraph(&b, style, color, r.Limit.Reason)
 	if r.Rate == 0 && r.Mode != loadtest.Request && r.Latency.Count > 0 {
-		coloredParagraph(&b, style, "", "At full speed, latency is mostly waiting behind others; --rate N shows that of a steady load.")
+		coloredParagraph(&b, style, "", "At full speed, latency is mostly queueing time; --rate N measures it under a steady load.")
 	}
 	return b.String()
 }
@@ -132,16 +132,16 @@ func verdict(r *loadtest.Result) (color, text string) {
 		color = red
 		text = fmt.Sprintf("%s missing, %s delivered more than once, %s out of order.", withCommas(c.Lost), withCommas(c.Duplicated), withCommas(c.Reordered))
 	case r.Error != "":
-		return red, "The run did not end as it should."
+		return red, "The run ended with an error."
 	case r.Mode == loadtest.Request:
 		color, text = green, "Every request got one reply."
 	case r.Subscribers == 0:
-		text = "Nobody subscribed, so only the server knows what arrived."
+		text = "There were no subscribers, so delivery was not checked."
 	default:
 		color, text = green, "Every message arrived once and in order."
 	}
 	if c.Foreign > 0 {
-		text += fmt.Sprintf(" %s of somebody else on the same subject did not count.", withCommas(c.Foreign))
+		text += fmt.Sprintf(" %s from other publishers on the same subject were ignored.", withCommas(c.Foreign))
 	}
 	return color, text
 }

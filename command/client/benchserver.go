@@ -44,7 +44,7 @@ func (b *bench) target(server string) (loadtest.Target, error) {
 	case err != nil:
 		return loadtest.Target{}, fmt.Errorf("cannot connect to %s: it is not a URL", redacted(server))
 	case u.Scheme == "ws" || u.Scheme == "wss":
-		return loadtest.Target{}, errors.New("--server: bench does not speak WebSocket, take the port for NATS clients")
+		return loadtest.Target{}, errors.New("--server: bench does not speak WebSocket, use the port for NATS clients")
 	case int64(b.config.Size) > nc.MaxPayload():
 		return loadtest.Target{}, fmt.Errorf("--size: %d bytes are more than the %d that the server allows", b.config.Size, nc.MaxPayload())
 	}

@@ -49,15 +49,15 @@ func (c *client) flags() []cli.Flag {
 	const category = "Connection"
 	return slices.Concat([]cli.Flag{
 		&cli.StringFlag{Category: category, Name: "server", Aliases: []string{"s"}, EnvVars: []string{"SHOAL_URL", "NATS_URL"},
-			Usage: "`URL` of the server, or several with commas", Value: defaultServer, Destination: &c.servers},
+			Usage: "server `URL`, or several separated by commas", Value: defaultServer, Destination: &c.servers},
 		&cli.StringFlag{Category: category, Name: "user", EnvVars: []string{"SHOAL_USER"},
 			Usage: "`NAME` to log in with", Destination: &c.user},
 		&cli.StringFlag{Category: category, Name: "password", EnvVars: []string{"SHOAL_PASS"},
-			Usage: "`PASSWORD` of that user", Destination: &c.password},
+			Usage: "`PASSWORD` for --user", Destination: &c.password},
 		&cli.StringFlag{Category: category, Name: "token", EnvVars: []string{"SHOAL_AUTH"},
 			Usage: "`TOKEN` to log in with", Destination: &c.token},
 		&cli.GenericFlag{Category: category, Name: "timeout",
-			Usage: "`TIME` to wait for the server or an answer", Value: cmdline.Duration(&c.timeout)},
+			Usage: "`TIME` to wait for the server or a reply", Value: cmdline.Duration(&c.timeout)},
 	}, c.tls.flags(category))
 }
 
@@ -71,7 +71,7 @@ func (c *client) connect(name string, reconnect bool) (*nats.Conn, error) {
 		nats.ErrorHandler(c.onError),
 		nats.MaxReconnects(-1),
 		nats.DisconnectErrHandler(c.onDisconnect),
-		nats.ReconnectHandler(func(nc *nats.Conn) { c.notice("Connected again, to %s", redacted(nc.ConnectedUrl())) }),
+		nats.ReconnectHandler(func(nc *nats.Conn) { c.notice("Reconnected to %s", redacted(nc.ConnectedUrl())) }),
 	}
 	if !reconnect {
 		options = append(options, nats.NoReconnect(), nats.DisconnectErrHandler(nil))
@@ -125,7 +125,7 @@ func (c *client) connectError(err error) error {
 	case c.dialErr != nil:
 		return fmt.Errorf("%s: %w", to, console.Cause(c.dialErr))
 	case errors.Is(err, nats.ErrNoInfoReceived):
-		return fmt.Errorf("%s: what answers there is not a NATS server", to)
+		return fmt.Errorf("%s: the peer is not a NATS server", to)
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return fmt.Errorf("%s: connected, but got no greeting within %s", to, c.timeout)
 	}
@@ -171,14 +171,14 @@ func (c *client) onError(_ *nats.Conn, sub *nats.Subscription, err error) {
 	}
 	// A permission violation ends the command and is reported then.
 	if !errors.Is(err, nats.ErrPermissionViolation) {
-		c.notice("The server says: %v", natsError(err))
+		c.notice("Server error: %v", natsError(err))
 	}
 }
 
 // flush waits until the server has processed everything sent so far, and returns the last error it reported.
 func (c *client) flush(nc *nats.Conn) error {
 	if err := nc.FlushTimeout(c.timeout); err != nil && !nc.IsClosed() {
-		return fmt.Errorf("the server does not confirm: %w", natsError(err))
+		return fmt.Errorf("the server did not confirm receipt: %w", natsError(err))
 	}
 	if err := nc.LastError(); err != nil {
 		return natsError(err)

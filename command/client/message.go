@@ -22,7 +22,7 @@ func checkSubject(subject string, wildcards bool) error {
 		case strings.ContainsAny(token, " \t\r\n"):
 			return fmt.Errorf("%q is not a subject: it contains a space", subject)
 		case !wildcards && (token == "*" || token == ">"):
-			return fmt.Errorf("%q has wildcards, a message goes to a subject without", subject)
+			return fmt.Errorf("%q has wildcards, which are allowed only in subscriptions", subject)
 		case token == ">" && i < len(tokens)-1:
 			return fmt.Errorf("%q is not a subject: > can only be its last token", subject)
 		}
@@ -81,7 +81,7 @@ func publishError(nc *nats.Conn, msg *nats.Msg, err error) error {
 	case errors.Is(err, nats.ErrMaxPayload):
 		return fmt.Errorf("the message has %d bytes with its headers, the server allows %d", msg.Size()-len(msg.Subject)-len(msg.Reply), nc.MaxPayload())
 	case errors.Is(err, nats.ErrHeadersNotSupported):
-		return errors.New("-H: this server has no headers")
+		return errors.New("-H: this server does not support headers")
 	}
 	return natsError(err)
 }

@@ -22,13 +22,13 @@ func pubCommand(std console.Streams) *cli.Command {
 		Name:      "pub",
 		Usage:     "publish a message",
 		ArgsUsage: "SUBJECT [BODY]",
-		Description: "Publishes BODY, or what standard input has if BODY is - or missing, and waits until " +
-			"the server has taken it.",
+		Description: "Publishes BODY and waits until the server has received it. If BODY is - or missing, it is read from standard " +
+			"input.",
 		Flags: append([]cli.Flag{
 			&cli.StringSliceFlag{Category: category, Name: "H", Aliases: []string{"header"},
-				Usage: "add this `KEY:VALUE` to the headers, more than once", Destination: &headers},
+				Usage: "add the header `KEY:VALUE`; can be repeated", Destination: &headers},
 			&cli.StringFlag{Category: category, Name: "reply", Usage: "ask for replies on this `SUBJECT`", Destination: &reply},
-			&cli.GenericFlag{Category: category, Name: "count", Usage: "publish it `N` times",
+			&cli.GenericFlag{Category: category, Name: "count", Usage: "publish the message `N` times",
 				Value: cmdline.Int(&count, 1, math.MaxInt32)},
 		}, c.flags()...),
 		Action: func(ctx *cli.Context) error {

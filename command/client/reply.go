@@ -19,20 +19,20 @@ func replyCommand(std console.Streams) *cli.Command {
 	const category = "Replies"
 	return &cli.Command{
 		Name:      "reply",
-		Usage:     "answer the requests of a subject",
+		Usage:     "answer requests on a subject",
 		ArgsUsage: "SUBJECT [BODY]",
-		Description: "Answers every request with BODY, or with its own text, until ctrl-C. Several that " +
-			"share a queue group share the requests.",
+		Description: "Answers every request with BODY, or with a copy of the request, until ctrl-C. Responders in the same queue " +
+			"group share the requests.",
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Category: category, Name: "queue", Usage: "share the requests with this `GROUP`", Destination: &queue},
-			&cli.BoolFlag{Category: category, Name: "echo", Usage: "send back what the request says", Destination: &echo},
+			&cli.StringFlag{Category: category, Name: "queue", Usage: "join this queue `GROUP`", Destination: &queue},
+			&cli.BoolFlag{Category: category, Name: "echo", Usage: "reply with a copy of the request", Destination: &echo},
 		}, c.flags()...),
 		Action: func(ctx *cli.Context) error {
 			if err := checkArgs(ctx, 1, 2); err != nil {
 				return err
 			}
 			if echo == (ctx.NArg() == 2) {
-				return errors.New("say what to reply: either a BODY or --echo")
+				return errors.New("specify either a BODY or --echo")
 			}
 			return c.reply(ctx.Context, ctx.Args(), queue, echo)
 		},
@@ -66,7 +66,7 @@ func (c *client) reply(ctx context.Context, args cli.Args, queue string, echo bo
 	if err := c.flush(nc); err != nil {
 		return fmt.Errorf("cannot subscribe to %s: %w", subject, err)
 	}
-	c.notice("Answering requests on %s at %s, ctrl-C ends", subject, redacted(nc.ConnectedUrl()))
+	c.notice("Answering requests on %s at %s, press ctrl-C to stop", subject, redacted(nc.ConnectedUrl()))
 
 	out := newPrinter(c.Out, false)
 	answered := 0
@@ -98,7 +98,7 @@ func (c *client) reply(ctx context.Context, args cli.Args, queue string, echo bo
 	}
 	// The last replies may still be buffered.
 	if err := nc.FlushTimeout(c.timeout); err != nil && !nc.IsReconnecting() {
-		return fmt.Errorf("the last answers may be lost: %w", natsError(err))
+		return fmt.Errorf("the last replies may be lost: %w", natsError(err))
 	}
 	c.notice("%s answered", console.Plural(answered, "request"))
 	return nil

@@ -21,17 +21,16 @@ func requestCommand(std console.Streams) *cli.Command {
 	replies := 1
 	const category = "Request"
 	return &cli.Command{
-		Name:      "request",
-		Usage:     "send a request and show the replies",
-		ArgsUsage: "SUBJECT [BODY]",
-		Description: "Sends BODY, or what standard input has if BODY is - or missing, and waits for replies " +
-			"until --timeout.",
+		Name:        "request",
+		Usage:       "send a request and show the replies",
+		ArgsUsage:   "SUBJECT [BODY]",
+		Description: "Sends BODY and waits for replies until --timeout. If BODY is - or missing, it is read from standard input.",
 		Flags: append([]cli.Flag{
 			&cli.StringSliceFlag{Category: category, Name: "H", Aliases: []string{"header"},
-				Usage: "add this `KEY:VALUE` to the headers, more than once", Destination: &headers},
-			&cli.GenericFlag{Category: category, Name: "replies", Usage: "wait for `N` replies, 0 is all that come in time",
+				Usage: "add the header `KEY:VALUE`; can be repeated", Destination: &headers},
+			&cli.GenericFlag{Category: category, Name: "replies", Usage: "wait for `N` replies; 0 collects all replies until the timeout",
 				Value: cmdline.Int(&replies, 0, math.MaxInt32)},
-			&cli.BoolFlag{Category: category, Name: "raw", Usage: "write bare payloads, each with a newline", Destination: &raw},
+			&cli.BoolFlag{Category: category, Name: "raw", Usage: "print only payloads, each followed by a newline", Destination: &raw},
 		}, c.flags()...),
 		Action: func(ctx *cli.Context) error {
 			if err := checkArgs(ctx, 1, 2); err != nil {

@@ -24,13 +24,13 @@ func subCommand(std console.Streams) *cli.Command {
 		Name:      "sub",
 		Usage:     "show the messages of a subject",
 		ArgsUsage: "SUBJECT",
-		Description: "Shows messages as they arrive, until ctrl-C. In SUBJECT, * stands for one token and " +
-			"> for one or more at the end; quote it, since a shell knows these signs, too.",
+		Description: "Shows messages as they arrive, until ctrl-C. In SUBJECT, * matches one token and > matches one or more " +
+			"tokens at the end. Quote wildcards to protect them from the shell.",
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Category: category, Name: "queue", Usage: "share the messages with this `GROUP`", Destination: &queue},
-			&cli.GenericFlag{Category: category, Name: "count", Usage: "end after `N` messages", DefaultText: "never",
+			&cli.StringFlag{Category: category, Name: "queue", Usage: "join this queue `GROUP`", Destination: &queue},
+			&cli.GenericFlag{Category: category, Name: "count", Usage: "exit after `N` messages", DefaultText: "never",
 				Value: cmdline.Int(&count, 1, math.MaxInt32)},
-			&cli.BoolFlag{Category: category, Name: "raw", Usage: "write bare payloads, each with a newline", Destination: &raw},
+			&cli.BoolFlag{Category: category, Name: "raw", Usage: "print only payloads, each followed by a newline", Destination: &raw},
 		}, c.flags()...),
 		Action: func(ctx *cli.Context) error {
 			if err := checkArgs(ctx, 1, 1); err != nil {
@@ -70,7 +70,7 @@ func (c *client) sub(ctx context.Context, subject, queue string, count int, out 
 	if queue != "" {
 		group = fmt.Sprintf(" in queue group %s", queue)
 	}
-	c.notice("Subscribed to %s%s on %s, ctrl-C ends", subject, group, redacted(nc.ConnectedUrl()))
+	c.notice("Subscribed to %s%s on %s, press ctrl-C to stop", subject, group, redacted(nc.ConnectedUrl()))
 
 	for count == 0 || out.n < count {
 		// Flush only when no message is waiting. A full buffer flushes itself.

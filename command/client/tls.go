@@ -21,13 +21,13 @@ type clientTLS struct {
 func (t *clientTLS) flags(category string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Category: category, Name: "tlscacert",
-			Usage: "`FILE` with the authorities of the server's certificate", DefaultText: "those of the system", Destination: &t.caFile},
+			Usage: "`FILE` with the CAs that verify the server", DefaultText: "system CAs", Destination: &t.caFile},
 		&cli.StringFlag{Category: category, Name: "tlscert",
-			Usage: "`FILE` with a certificate to present", Destination: &t.certFile},
+			Usage: "`FILE` with the client certificate", Destination: &t.certFile},
 		&cli.StringFlag{Category: category, Name: "tlskey",
-			Usage: "`FILE` with the private key of that", Destination: &t.keyFile},
+			Usage: "`FILE` with the private key for --tlscert", Destination: &t.keyFile},
 		&cli.BoolFlag{Category: category, Name: "tlsfirst",
-			Usage: "begin with the handshake, as some servers want it", Destination: &t.first},
+			Usage: "start the TLS handshake before the server's greeting, as some servers require", Destination: &t.first},
 	}
 }
 

@@ -31,11 +31,11 @@ func (v numberValue) Set(text string) error {
 	n, err := strconv.Atoi(text)
 	switch {
 	case errors.Is(err, strconv.ErrRange), err == nil && n > v.max:
-		return fmt.Errorf("%s is too much, use %d at most", console.Quote(text), v.max)
+		return fmt.Errorf("%s is too large, use %d at most", console.Quote(text), v.max)
 	case err != nil:
 		return fmt.Errorf("%s is not a whole number", console.Quote(text))
 	case n < v.min:
-		return fmt.Errorf("%s is too little, use at least %d", console.Quote(text), v.min)
+		return fmt.Errorf("%s is too small, use at least %d", console.Quote(text), v.min)
 	case n == 0 && v.zeroError != "":
 		return errors.New(v.zeroError)
 	}
@@ -81,11 +81,11 @@ func (v sizeValue) Set(text string) error {
 	n, err := strconv.Atoi(digits)
 	switch {
 	case errors.Is(err, strconv.ErrRange), err == nil && n > v.max/unit:
-		return fmt.Errorf("%s is too much, use %d bytes at most", console.Quote(text), v.max)
+		return fmt.Errorf("%s is too large, use %d bytes at most", console.Quote(text), v.max)
 	case err != nil:
 		return fmt.Errorf("%s is not a size, use bytes or a unit as in 64MB", console.Quote(text))
 	case n < 1:
-		return fmt.Errorf("%s is too little, use at least 1 byte", console.Quote(text))
+		return fmt.Errorf("%s is too small, use at least 1 byte", console.Quote(text))
 	}
 	*v.bytes = n * unit
 	return nil

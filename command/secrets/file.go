@@ -42,9 +42,9 @@ func ReadRawFile(path, label string, log *slog.Logger) (string, error) {
 	}
 	if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != 0 && owner != os.Geteuid() {
 		if dir, err := os.Stat(filepath.Dir(path)); err == nil && dir.Mode().Perm()&0o002 != 0 {
-			return "", fmt.Errorf("%s belongs to user %d, and everybody may put files there: remove it, or take another directory", path, owner)
+			return "", fmt.Errorf("%s belongs to user %d, and its directory is world-writable: remove it, or choose another directory", path, owner)
 		}
-		log.Warn("Another user knows and may change "+label+", change the owner of the file", "file", path, "user", owner)
+		log.Warn("Another user can read and change "+label+", change the owner of the file", "file", path, "user", owner)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
 		log.Warn("Everybody on this machine may read "+label+", change the mode of the file", "file", path)
@@ -64,7 +64,7 @@ func CreateFile(path, secret string) (made bool, err error) {
 	}
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return false, fmt.Errorf("cannot make %s: %w", dir, console.Cause(err))
+		return false, fmt.Errorf("cannot create %s: %w", dir, console.Cause(err))
 	}
 	file, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*") // with mode 0600
 	if err != nil {

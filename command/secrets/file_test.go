@@ -87,7 +87,7 @@ func TestReadSecretFile(t *testing.T) {
 // TestSecretFileOfOtherUser reads, as root, files that another user may have planted.
 func TestSecretFileOfOtherUser(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("only root can make files of others")
+		t.Skip("only root can create files for other users")
 	}
 	const somebody = 12345
 	for _, tt := range []struct {
@@ -97,8 +97,8 @@ func TestSecretFileOfOtherUser(t *testing.T) {
 		refused, warn bool
 	}{
 		{"of root", 0, 0o777 | os.ModeSticky, false, false},
-		{"in a directory of few", somebody, 0o755, false, true},
-		{"where everybody may write", somebody, 0o777 | os.ModeSticky, true, false},
+		{"in a protected directory", somebody, 0o755, false, true},
+		{"in a world-writable directory", somebody, 0o777 | os.ModeSticky, true, false},
 	} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "pass")

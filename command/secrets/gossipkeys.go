@@ -21,7 +21,7 @@ func WriteKeys(path string, keys [][]byte) error {
 	}
 	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // with mode 0600
 	if err != nil {
-		return fmt.Errorf("cannot write beside %s: %w", path, console.Cause(err))
+		return fmt.Errorf("cannot create a temporary file next to %s: %w", path, console.Cause(err))
 	}
 	for _, key := range keys {
 		if err == nil {
@@ -64,7 +64,7 @@ func ParseKeys(text string) ([][]byte, error) {
 func ParseKey(text string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, errors.New("is not base64, shoal keys generate makes one that is")
+		return nil, errors.New("is not base64, shoal keys generate creates a valid key")
 	}
 	switch len(key) {
 	case 16, 24, 32:

@@ -76,7 +76,7 @@ func ParseInvitation(token string) (*Invitation, error) {
 	}
 	i := &Invitation{}
 	if json.Unmarshal(fields, i) != nil || !i.valid() {
-		return nil, errors.New("the invitation makes no sense, have a server of the cluster make another")
+		return nil, errors.New("the invitation is invalid, create a new one with shoal invite")
 	}
 	return i, nil
 }
@@ -119,7 +119,7 @@ func ReadToken(r io.Reader) (string, error) {
 	}
 	token := FindToken(string(text))
 	if token == "" {
-		return "", errors.New("there is nothing in it, shoal invite makes an invitation")
+		return "", errors.New("the input is empty, shoal invite creates an invitation")
 	}
 	return token, nil
 }

@@ -19,7 +19,7 @@ func TestParseInvitation(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(*got, testInvitation) {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	const damaged, senseless, foreign = "missing or mistyped", "makes no sense", "not an invitation"
+	const damaged, invalid, foreign = "missing or mistyped", "is invalid", "not an invitation"
 	for _, tt := range []struct{ token, want string }{
 		{"", foreign},
 		{"shoal", foreign},
@@ -29,11 +29,11 @@ func TestParseInvitation(t *testing.T) {
 		{strings.ToLower(token), damaged},
 		{strings.Replace(token, "shoal1-", "shoal12-", 1), "newer version"},
 		{TokenPrefix + strings.Repeat("A", maxTokenSize+1), damaged},
-		{encodeToken([]byte("s3cret")), senseless},
-		{encodeToken([]byte(`{}`)), senseless},
-		{encodeToken([]byte(`{"addrs":["a:1"],"user":"u"}`)), senseless},
-		{encodeToken([]byte(`{"addrs":["http://a:1"],"user":"u","password":"s3cret"}`)), senseless},
-		{encodeToken([]byte(`{"addrs":["a:1"],"user":"u","password":"s3cret","keys":["AAAA"]}`)), senseless},
+		{encodeToken([]byte("s3cret")), invalid},
+		{encodeToken([]byte(`{}`)), invalid},
+		{encodeToken([]byte(`{"addrs":["a:1"],"user":"u"}`)), invalid},
+		{encodeToken([]byte(`{"addrs":["http://a:1"],"user":"u","password":"s3cret"}`)), invalid},
+		{encodeToken([]byte(`{"addrs":["a:1"],"user":"u","password":"s3cret","keys":["AAAA"]}`)), invalid},
 	} {
 		if i, err := ParseInvitation(tt.token); err == nil || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%.40s: %+v, %v", tt.token, i, err)

@@ -26,7 +26,7 @@ func NewNotifier(log *slog.Logger) *Notifier {
 		return n
 	}
 	if n.socket[0] != '/' && n.socket[0] != '@' {
-		log.Warn("The service manager cannot be told how the server is: NOTIFY_SOCKET is no Unix socket", "socket", n.socket)
+		log.Warn("Cannot notify the service manager: NOTIFY_SOCKET is not a Unix socket", "socket", n.socket)
 		n.socket = ""
 		return n
 	}
@@ -37,7 +37,7 @@ func NewNotifier(log *slog.Logger) *Notifier {
 	if text := os.Getenv("WATCHDOG_USEC"); text != "" {
 		usec, err := strconv.ParseInt(text, 10, 64)
 		if n.watchdog = time.Duration(usec) * time.Microsecond; err != nil || n.watchdog < time.Millisecond {
-			log.Warn("The watchdog is off: WATCHDOG_USEC is no number of microseconds", "value", text)
+			log.Warn("The watchdog is off: WATCHDOG_USEC is not a number of microseconds", "value", text)
 			n.watchdog = 0
 		}
 	}
@@ -60,7 +60,7 @@ func (n *Notifier) send(lines ...string) {
 		}
 	}
 	if err != nil {
-		n.log.Warn("Cannot tell the service manager how the server is", "socket", n.socket, "error", err)
+		n.log.Warn("Cannot notify the service manager", "socket", n.socket, "error", err)
 	}
 }
 
@@ -93,7 +93,7 @@ func (n *Notifier) Reload(reload func()) {
 	}
 	now, err := monotonic()
 	if err != nil {
-		n.log.Warn("Cannot tell the service manager of a reload", "error", err)
+		n.log.Warn("Cannot notify the service manager of a reload", "error", err)
 		reload()
 		return
 	}
@@ -137,6 +137,6 @@ func (n *Notifier) check(ctx context.Context, alive func(context.Context) error)
 	case err == nil:
 		n.send("WATCHDOG=1")
 	case ctx.Err() == nil:
-		n.log.Error("The server does not respond, its watchdog will end it if that goes on", "error", err)
+		n.log.Error("The server does not respond, the watchdog will kill it if this continues", "error", err)
 	}
 }
