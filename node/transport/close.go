@@ -44,7 +44,7 @@ func (c *Conn) End(e *Ending) bool {
 // lost. It reports whether e is the reason.
 func (c *Conn) Cut(e *Ending) bool {
 	first := c.forget(e)
-	c.sock.nc.Close()
+	c.closeSocket()
 	return first
 }
 
@@ -58,7 +58,7 @@ func (c *Conn) forget(e *Ending) bool {
 // cutSlow cuts a connection that does not read fast enough, and for which so many bytes wait.
 func (c *Conn) cutSlow(reason Reason, waiting int, err error) {
 	c.forgetSlow(reason, waiting, err)
-	c.sock.nc.Close()
+	c.closeSocket()
 }
 
 // forgetSlow is cutSlow without closing the socket.
@@ -127,6 +127,9 @@ func (c *Conn) Ending() *Ending { return c.ending.Load() }
 // At a shutdown a client may have sent messages before it could know. Close then calls readRest, which takes
 // them with [Conn.ReadRest].
 func (c *Conn) Close(lastLine []byte, readRest func()) {
+	if c.detached.Load() {
+		return
+	}
 	e, l := c.ending.Load(), c.limits.Load()
 	if e.Delay > 0 {
 		c.ignore(e.Delay, lingerBytes)
@@ -156,7 +159,12 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 	case c.sock.tls != nil:
 		_ = c.sock.tls.CloseWrite() // the other side should know that nothing was cut off
 	}
-	c.sock.nc.Close()
+	c.closeSocket()
+	c.release()
+}
+
+// release frees all memory of a connection whose socket is closed or detached.
+func (c *Conn) release() {
 	if f := c.sock.frames; f != nil {
 		f.release()
 	}
@@ -169,4 +177,11 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 func (c *Conn) closeWrite() bool {
 	half, ok := c.sock.stream().(interface{ CloseWrite() error })
 	return ok && half.CloseWrite() == nil
+}
+
+// closeSocket closes the socket, unless it was detached.
+func (c *Conn) closeSocket() {
+	if !c.detached.Load() {
+		c.sock.nc.Close()
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/klauspost/compress/s2"
@@ -22,7 +23,7 @@ func newCodec(nc net.Conn, read []byte, options []s2.WriterOption) *codec {
 	compressed := &compressedOnly{r: io.MultiReader(bytes.NewReader(read), nc)}
 	return &codec{
 		r: s2.NewReader(compressed),
-		w: s2.NewWriter(nc, options...),
+		w: s2.NewWriter(nc, append(slices.Clip(options), s2.WriterConcurrency(1))...), // starts no goroutine
 	}
 }
 

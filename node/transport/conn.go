@@ -26,10 +26,11 @@ type Conn struct {
 	encryption atomic.Pointer[tls.ConnectionState]
 	ending     atomic.Pointer[Ending]
 
-	heard   atomic.Int64 // when bytes came last, in Unix nanoseconds
-	doubted atomic.Int64 // when CheckSilence found the connection silent; 0 if it has not
-	stalls  atomic.Uint64
-	hasRoom bool // the reader has memory for a large message, or waits for it
+	heard    atomic.Int64 // when bytes came last, in Unix nanoseconds
+	doubted  atomic.Int64 // when CheckSilence found the connection silent; 0 if it has not
+	stalls   atomic.Uint64
+	detached atomic.Bool // the socket has a new owner
+	hasRoom  bool        // the reader has memory for a large message, or waits for it
 }
 
 // Owner is the layer above a connection. None of its methods is called for every message.
@@ -70,6 +71,9 @@ func (c *Conn) Open(e *Engine, nc net.Conn, id uint64, owner Owner, limits *atom
 	switch nc := nc.(type) {
 	case *frames:
 		nc.init(c)
+	case *secured:
+		nc.pool, nc.in.pool = &e.buffers, &e.buffers
+		c.encryption.Store(new(nc.tls.ConnectionState()))
 	case *localConn:
 		c.sink = nc.sink
 	}

@@ -115,3 +115,11 @@ func (in *inbound) adapt(n int) {
 		}
 	}
 }
+
+// preload copies b into an empty inbound, as if it had been read.
+func (in *inbound) preload(b []byte) {
+	if len(b) > 0 {
+		in.buf = in.pool.get(len(b))
+		in.end = copy(in.buf.data, b)
+	}
+}

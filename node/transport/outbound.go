@@ -3,6 +3,8 @@ package transport
 import (
 	"fmt"
 	"net"
+	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -21,13 +23,15 @@ const (
 // to the socket: the one that set writing. Whoever comes meanwhile queues its bytes and leaves.
 // While nobody is writing, the queue is empty.
 type outbound struct {
-	mu      sync.Mutex // guards everything below; a leaf, never held while taking another lock
-	queue   []piece
-	size    int // bytes in queue
-	writing bool
-	closed  bool          // nothing is accepted any more, what waits is still written
-	cut     bool          // what waits is not even written
-	drained chan struct{} // closed when nothing waits any more; nil unless flush waits for it
+	mu       sync.Mutex // guards everything below; a leaf, never held while taking another lock
+	queue    []piece
+	size     int // bytes in queue
+	writing  bool
+	blocking bool          // drain is the writer and has set a write deadline
+	stopping bool          // the writer stops early and leaves the queue to Detach
+	closed   bool          // nothing is accepted any more, what waits is still written
+	cut      bool          // what waits is not even written
+	drained  chan struct{} // closed when nothing waits any more; nil unless flush waits for it
 
 	from uint64 // the connection that sent something last
 	at   int64  // when messages were sent last, in Unix nanoseconds
@@ -277,12 +281,12 @@ func (c *Conn) drain() {
 	budget := &c.engine.budget
 	for {
 		o.mu.Lock()
-		if len(o.queue) == 0 && !c.sock.behind() {
+		if (len(o.queue) == 0 || o.stopping) && !c.sock.behind() {
 			if c.sock.canPoll || c.sock.frames != nil {
 				// A deadline that passes later would spoil the next direct write.
 				c.sock.nc.SetWriteDeadline(time.Time{})
 			}
-			o.writing = false
+			o.writing, o.blocking = false, false
 			o.signalDrained()
 			o.mu.Unlock()
 			return
@@ -296,7 +300,10 @@ func (c *Conn) drain() {
 			vector[i] = p.data
 			total += len(p.data)
 		}
-		err := c.writeInSteps(vector, total)
+		n, err := c.writeInSteps(vector, total)
+		if isTimeout(err) && c.requeueIfStopping(pieces, n) {
+			continue
+		}
 		releaseAll(pieces)
 		if err != nil {
 			if isTimeout(err) {
@@ -311,18 +318,20 @@ func (c *Conn) drain() {
 
 // writeInSteps writes pieces of so many bytes together. A single one that is larger than a write with a deadline covers is
 // written in parts, so that a slow path has time for it.
-func (c *Conn) writeInSteps(pieces net.Buffers, total int) error {
-	for {
-		c.sock.nc.SetWriteDeadline(time.Now().Add(c.writeDeadline()))
+func (c *Conn) writeInSteps(pieces net.Buffers, total int) (written int, err error) {
+	for c.renewWriteDeadline() {
 		if len(pieces) > 1 || total <= maxDrainWrite {
-			return c.sock.write(pieces)
+			n, err := c.sock.write(pieces)
+			return written + n, err
 		}
 		rest := pieces[0][maxDrainWrite:]
-		if err := c.sock.write(net.Buffers{pieces[0][:maxDrainWrite]}); err != nil {
-			return err
+		n, err := c.sock.write(net.Buffers{pieces[0][:maxDrainWrite]})
+		if written += n; err != nil {
+			return written, err
 		}
 		pieces, total = net.Buffers{rest}, len(rest)
 	}
+	return written, os.ErrDeadlineExceeded
 }
 
 // signalDrained tells flush that nothing is waiting any more.
@@ -398,4 +407,76 @@ func (o *outbound) describe(s *State) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s.Pending, s.LastSent, s.OutMsgs, s.OutBytes = o.size, o.at, o.msgs, o.bytes
+}
+
+// renewWriteDeadline sets the deadline of a blocking write. It reports false if stopWriter interrupts the write.
+func (c *Conn) renewWriteDeadline() bool {
+	o := &c.out
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.blocking = true
+	c.sock.nc.SetWriteDeadline(time.Now().Add(c.writeDeadline()))
+	return !o.stopping || !c.sock.isPlain()
+}
+
+// requeueIfStopping reports whether stopWriter interrupted a write, and if so queues the unwritten bytes again.
+func (c *Conn) requeueIfStopping(pieces []piece, written int) bool {
+	o := &c.out
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.stopping || !c.sock.isPlain() {
+		return false
+	}
+	for i, p := range pieces {
+		n := min(written, len(p.data))
+		pieces[i].data, written = p.data[n:], written-n
+	}
+	o.unread(&c.engine.budget, pieces)
+	return true
+}
+
+// stopWriter refuses further bytes, stops the writer, marks the connection as detached and returns the unwritten bytes.
+func (c *Conn) stopWriter() (unsent []byte, err error) {
+	o := &c.out
+	o.mu.Lock()
+	o.closed, o.stopping = true, true
+	if o.blocking && c.sock.isPlain() { // any other writer would take the deadline for a write error
+		c.sock.nc.SetWriteDeadline(time.Unix(1, 0))
+	}
+	o.mu.Unlock()
+	if timeout := c.writeDeadline(); !c.settle(timeout) {
+		return nil, fmt.Errorf("transport: cannot detach: a write did not finish within %v", timeout)
+	}
+	defer o.mu.Unlock()
+	if o.cut {
+		return nil, c.closedError()
+	}
+	c.detached.Store(true)
+	unsent = slices.Grow(unsent, o.size)
+	for _, p := range o.queue {
+		unsent = append(unsent, p.data...)
+	}
+	return unsent, nil
+}
+
+// resumeWriter queues the unsent bytes of s and starts to write them. The limits apply from the next send.
+func (c *Conn) resumeWriter(s *State) {
+	o := &c.out
+	o.mu.Lock()
+	o.at, o.msgs, o.bytes = s.LastSent, s.OutMsgs, s.OutBytes
+	for part := range slices.Chunk(s.Unsent, maxDrainWrite) {
+		o.push(&c.engine.budget, c.keep(&Buffer{Data: part, Private: true}, 0, false), false)
+	}
+	if o.writing = o.size > 0; o.writing {
+		c.startDrain()
+		return
+	}
+	o.mu.Unlock()
+}
+
+// writeStatus reports whether the connection was cut, and whether it is compressed.
+func (c *Conn) writeStatus() (cut, compressed bool) {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	return c.out.cut, c.sock.codec != nil
 }

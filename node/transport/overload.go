@@ -50,7 +50,7 @@ func (e *Engine) relieve(c *Conn, size int) {
 		w := list[0]
 		w.conn.forgetSlow(ReasonSlowPending, w.bytes, fmt.Errorf("%d bytes waiting, and most of all for account %q", w.bytes, worst))
 		// While a busy machine takes its time to close one, publishers would fill the memory.
-		e.Goroutines.Go(func() { w.conn.sock.nc.Close() })
+		e.Goroutines.Go(w.conn.closeSocket)
 		freed += w.bytes
 	}
 }

@@ -121,4 +121,8 @@ func (c *Conn) Unread() []byte { return c.in.unread() }
 func (c *Conn) Advance(n int) { c.in.advance(n) }
 
 // Wake interrupts the reader's wait. Any goroutine may call it.
-func (c *Conn) Wake() { c.sock.nc.SetReadDeadline(time.Unix(1, 0)) }
+func (c *Conn) Wake() {
+	if !c.detached.Load() {
+		c.sock.nc.SetReadDeadline(time.Unix(1, 0))
+	}
+}

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"crypto/tls"
 	"io"
 	"testing"
 	"time"
@@ -15,17 +14,7 @@ func testHear(t *testing.T, pair pairFunc) {
 		ours, theirs := pair(t)
 		c := open(t, ours)
 		if secure {
-			s := tls.Client(theirs, &tls.Config{InsecureSkipVerify: true})
-			shaken := make(chan error, 1)
-			go func() { shaken <- s.Handshake() }()
-			o := serverTLS(t)
-			if err := c.StartTLS(o, o.Config(), tls.Server); err != nil {
-				t.Fatal(err)
-			}
-			if err := <-shaken; err != nil {
-				t.Fatal(err)
-			}
-			theirs = s
+			theirs = startTLS(t, c, theirs)
 		}
 		if _, err := io.WriteString(theirs, "PING\r\n"); err != nil {
 			t.Fatal(err)

@@ -42,10 +42,7 @@ func newSecured(nc net.Conn, read []byte, pool *bufferPool, config *tls.Config, 
 	s.wire.init(nc)
 	s.in.init(&s.wire, pool, func() { s.idle() })
 	s.idle = func() {}
-	if len(read) > 0 {
-		s.in.buf = pool.get(len(read))
-		s.in.end = copy(s.in.buf.data, read)
-	}
+	s.in.preload(read)
 	s.tls = side(memoryConn{nc, s}, config)
 	return s
 }

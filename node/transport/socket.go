@@ -35,6 +35,9 @@ type socket struct {
 }
 
 func (s *socket) init(nc net.Conn) {
+	if t, ok := nc.(*secured); ok { // from Detach
+		s.tls, nc = t, t.Conn
+	}
 	s.nc = nc
 	s.frames, _ = nc.(*frames)
 	_, s.canPoll = nc.(pollable)
@@ -150,18 +153,21 @@ func (s *socket) tryWrite(b []byte) (int, error) {
 }
 
 // write writes all pieces, for which it may wait.
-func (s *socket) write(pieces net.Buffers) error {
+func (s *socket) write(pieces net.Buffers) (int, error) {
 	switch {
 	case s.codec != nil:
-		return s.codec.write(pieces)
+		return 0, s.codec.write(pieces)
 	case s.tls != nil:
-		return s.tls.write(pieces)
+		return 0, s.tls.write(pieces)
 	case s.frames != nil:
-		return s.frames.write(pieces)
+		return 0, s.frames.write(pieces)
 	}
-	_, err := pieces.WriteTo(s.nc)
-	return err
+	n, err := pieces.WriteTo(s.nc)
+	return int(n), err
 }
+
+// isPlain reports whether bytes reach the socket unchanged, so that an interrupted write can be resumed.
+func (s *socket) isPlain() bool { return s.canPoll && s.tls == nil && s.codec == nil }
 
 // behind reports whether something that tryWrite has taken still has to be written, by write.
 func (s *socket) behind() bool { return s.tls != nil && s.codec == nil && s.tls.behind() }

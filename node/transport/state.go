@@ -2,6 +2,9 @@ package transport
 
 import (
 	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
 	"net"
 	"time"
 )
@@ -22,6 +25,8 @@ type State struct {
 	Pending int
 	// TLSVersion and TLSCipher are 0 without TLS.
 	TLSVersion, TLSCipher uint16
+	// Unread was read and not consumed, and Unsent was queued and not written. Only [Conn.Detach] sets them.
+	Unread, Unsent []byte
 }
 
 // State describes the connection. Any goroutine may call it.
@@ -45,4 +50,36 @@ func (c *Conn) Hijack() (nc net.Conn, unread []byte) {
 	c.in.release()
 	c.leaveRoom()
 	return c.sock.stream(), unread
+}
+
+// Validate returns an error that names the first missing or invalid field.
+func (s *State) Validate() error {
+	var problem string
+	switch {
+	case s.ID == 0:
+		problem = "ID is missing"
+	case s.Start.IsZero():
+		problem = "Start is missing"
+	case s.RemoteAddr == "":
+		problem = "RemoteAddr is missing"
+	case s.LastInput < 0:
+		problem = "LastInput is negative"
+	case s.LastSent < 0:
+		problem = "LastSent is negative"
+	case s.Pending < 0 || len(s.Unsent) > 0 && s.Pending != len(s.Unsent):
+		return s.pendingError()
+	case s.TLSVersion != 0 && (s.TLSVersion < tls.VersionTLS10 || s.TLSVersion > tls.VersionTLS13):
+		problem = fmt.Sprintf("TLSVersion %#x is unknown", s.TLSVersion)
+	case s.TLSVersion == 0 && s.TLSCipher != 0:
+		problem = "TLSVersion is missing"
+	case s.TLSVersion != 0 && s.TLSCipher == 0:
+		problem = "TLSCipher is missing"
+	default:
+		return nil
+	}
+	return errors.New("transport: invalid state: " + problem)
+}
+
+func (s *State) pendingError() error {
+	return fmt.Errorf("transport: invalid state: Pending is %d, but Unsent has %d bytes", s.Pending, len(s.Unsent))
 }
