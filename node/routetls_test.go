@@ -101,7 +101,7 @@ func TestRouteTLSRefused(t *testing.T) {
 		{"other name", p.mutual(elsewhere, nil), fits, "cannot validate certificate for 127.0.0.1"},
 		{"not pinned", p.mutual(p.server, nil), p.mutual(p.server, func(f *certs.Files) {
 			f.PinnedCerts = []string{elsewhere.Pin}
-		}), "not among the pinned ones, which would be " + p.server.Pin},
+		}), "not among the pinned ones; its hash is " + p.server.Pin},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			accepts := startPeer(t, "a", ClusterOptions{TLS: test.accepts}, nil)

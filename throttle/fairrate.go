@@ -8,52 +8,53 @@ import (
 	"shoal/node/auth"
 )
 
-// FairRate lets a number of things happen in a second. When one address has had more than its part of them, others
-// still get theirs, and what is too much then is taken off the next second. The zero value is ready to use.
+// FairRate limits events per second and shares the limit among addresses. If one address exceeds its share,
+// other addresses still get theirs, and the excess is deducted from the next second. The zero value is ready
+// to use.
 type FairRate struct {
 	mu         sync.Mutex // guards the rest
-	second     int64      // the current one
-	n          int        // what happened in it, with debt
-	debt       int        // what was too much in the one before
-	by         map[netip.Addr]int
-	before     int // how many addresses there were in the second before
-	most       int // the highest of by
-	suppressed int // what was not allowed, and not yet reported
+	second     int64      // the current Unix second
+	n          int        // events in this second, including debt
+	debt       int        // excess of the previous second
+	byAddr     map[netip.Addr]int
+	lastAddrs  int // number of addresses in the previous second
+	highest    int // highest count in byAddr
+	suppressed int // refused events that are not yet reported
 }
 
-// Allow reports whether an address is allowed one more if limit are in a second, and, at the first that is, how many
-// were not before.
-func (l *FairRate) Allow(now time.Time, addr netip.Addr, limit int) (ok bool, suppressed int) {
+// Allow reports whether addr may have another event, at limit events per second. If so, it also returns the
+// number of events refused since the last allowed event.
+func (r *FairRate) Allow(now time.Time, addr netip.Addr, limit int) (ok bool, suppressed int) {
 	addr = auth.Network(addr)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if second := now.Unix(); second != l.second || l.by == nil {
-		l.begin(second, limit)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if second := now.Unix(); second != r.second || r.byAddr == nil {
+		r.begin(second, limit)
 	}
-	had := l.by[addr]
-	if len(l.by) < 2*limit {
-		l.by[addr] = had // counts although it may be refused
+	count := r.byAddr[addr]
+	if len(r.byAddr) < 2*limit {
+		r.byAddr[addr] = count // the address counts even if this event is refused
 	}
-	// Where everybody keeps to its part, the limit holds.
-	part := max(1, limit/max(len(l.by), l.before))
-	owed := had < part && l.n < 2*limit && (l.most > part || l.debt > 0)
-	if l.n >= limit && !owed {
-		l.suppressed++
+	// The limit is exceeded only to make up for an address that took more than its share.
+	share := max(1, limit/max(len(r.byAddr), r.lastAddrs))
+	owed := count < share && r.n < 2*limit && (r.highest > share || r.debt > 0)
+	if r.n >= limit && !owed {
+		r.suppressed++
 		return false, 0
 	}
-	l.n++
-	l.by[addr] = had + 1
-	l.most = max(l.most, had+1)
-	suppressed, l.suppressed = l.suppressed, 0
+	r.n++
+	r.byAddr[addr] = count + 1
+	r.highest = max(r.highest, count+1)
+	suppressed, r.suppressed = r.suppressed, 0
 	return true, suppressed
 }
 
-// begin begins another second. The caller holds the lock.
-func (l *FairRate) begin(second int64, limit int) {
-	l.debt, l.before = max(0, l.n-limit), len(l.by)
-	if second != l.second+1 {
-		l.debt, l.before = 0, 0
+// begin starts a new second. The caller holds the lock.
+func (r *FairRate) begin(second int64, limit int) {
+	r.debt, r.lastAddrs = max(0, r.n-limit), len(r.byAddr)
+	if second != r.second+1 {
+		r.debt, r.lastAddrs = 0, 0
 	}
-	l.second, l.n, l.most = second, l.debt, 0
-	l.by = make(map[netip.Addr]int)
+	r.second, r.n, r.highest = second, r.debt, 0
+	r.byAddr = make(map[netip.Addr]int)
 }

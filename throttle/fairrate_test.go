@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-// TestFairRate has addresses want a number of things in each second, the greedy ones first.
+// TestFairRate checks the share of each address when the greediest address asks first in every second.
 func TestFairRate(t *testing.T) {
 	const limit = 100
 	for _, tt := range []struct {
 		name       string
 		want, gets []int // by address
 	}{
-		{"one address has all", []int{900}, []int{100}},
-		{"others have their part", []int{900, 40}, []int{100, 40}},
-		{"nobody has more than a part beyond the limit", []int{900, 900}, []int{100, 50}},
+		{"one address gets the whole limit", []int{900}, []int{100}},
+		{"other addresses get their share", []int{900, 40}, []int{100, 40}},
+		{"above the limit an address gets only its share", []int{900, 900}, []int{100, 50}},
 		{"the second is full", []int{900, 40, 30, 20, 10, 10}, []int{100, 40, 30, 20, 10, 0}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var l FairRate
+			var r FairRate
 			total := 0
 			for second := range int64(10) {
 				for i, want := range tt.want {
 					got := 0
 					for range want {
-						if ok, _ := l.Allow(time.Unix(second, 0), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), limit); ok {
+						if ok, _ := r.Allow(time.Unix(second, 0), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), limit); ok {
 							got++
 						}
 					}
@@ -44,19 +44,19 @@ func TestFairRate(t *testing.T) {
 	}
 }
 
-// TestFairRateOfMany has as many addresses want one each as are allowed, and more.
+// TestFairRateOfMany checks that the limit holds when many addresses ask once each.
 func TestFairRateOfMany(t *testing.T) {
-	var l FairRate
+	var r FairRate
 	got := 0
 	for i := range 250 {
-		if ok, _ := l.Allow(time.Unix(1, 0), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 100); ok {
+		if ok, _ := r.Allow(time.Unix(1, 0), netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 100); ok {
 			got++
 		}
 	}
 	if got != 100 {
 		t.Errorf("%d were allowed", got)
 	}
-	if ok, suppressed := l.Allow(time.Unix(2, 0), netip.Addr{}, 100); !ok || suppressed != 150 {
+	if ok, suppressed := r.Allow(time.Unix(2, 0), netip.Addr{}, 100); !ok || suppressed != 150 {
 		t.Errorf("a second later: %v, %d suppressed", ok, suppressed)
 	}
 }

@@ -9,139 +9,142 @@ import (
 	"shoal/node/auth"
 )
 
-// Lobby are connections that have not proved anything yet. When there are more than max, the address that
-// has most of them loses its oldest. So nobody keeps others out by opening connections and saying nothing.
+// Lobby tracks connections that have not authenticated yet. Above Max connections, it evicts the oldest
+// connection of the address that has the most. So an attacker cannot lock clients out with idle connections.
 type Lobby struct {
+	// Max is the number of connections above which Enter evicts one.
 	Max int
 
 	mu       sync.Mutex // guards the rest
 	sources  map[netip.Addr]*source
-	crowded  sources // the one with most newcomers comes first
+	bySize   sourceHeap // a heap; the source with the most tickets is first
 	count    int
-	sequence uint64 // number of the latest
+	sequence uint64 // number of the newest ticket
 }
 
-// Ticket is one of them.
+// Ticket represents one connection in a [Lobby]. Evict is the callback that ends the connection.
 type Ticket struct {
-	all    *Lobby
-	Evict  func()
-	source *source
-	number uint64
-	place  *list.Element // in the list of its source, nil when it has left
+	lobby   *Lobby
+	Evict   func()
+	source  *source
+	number  uint64
+	element *list.Element // entry in source.tickets; nil after the ticket has left
 }
 
-// source is an address with its newcomers. It counts with its network, see [auth.Network].
+// source holds the tickets of one [Network].
 type source struct {
-	network   netip.Addr
-	newcomers list.List // of *newcomer, the oldest first
-	index     int       // in crowded
+	network netip.Addr
+	tickets list.List // holds *Ticket, oldest first
+	index   int       // position in Lobby.bySize
 }
 
-// Enter counts a connection from an address. end is called, once and with no lock held, if the connection has to
-// give way to others. That may be before enter returns.
-func (n *Lobby) Enter(addr netip.Addr, end func()) *Ticket {
-	c := n.Add(addr, end)
-	if surplus := n.Shed(n.Max); surplus != nil {
+// Enter adds a connection from addr. If the connection is evicted, evict is called once, with no lock held.
+// That can happen before Enter returns.
+func (l *Lobby) Enter(addr netip.Addr, evict func()) *Ticket {
+	t := l.Add(addr, evict)
+	if surplus := l.Shed(l.Max); surplus != nil {
 		surplus.Evict()
 	}
-	return c
+	return t
 }
 
-// Add counts a connection, and has nobody give way.
-func (n *Lobby) Add(addr netip.Addr, end func()) *Ticket {
+// Add is Enter, except that it evicts no connection.
+func (l *Lobby) Add(addr netip.Addr, evict func()) *Ticket {
 	network := auth.Network(addr)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	o := n.sources[network]
-	if o == nil {
-		o = &source{network: network}
-		if n.sources == nil {
-			n.sources = make(map[netip.Addr]*source)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	src := l.sources[network]
+	if src == nil {
+		src = &source{network: network}
+		if l.sources == nil {
+			l.sources = make(map[netip.Addr]*source)
 		}
-		n.sources[network] = o
+		l.sources[network] = src
 	}
-	n.sequence++
-	c := &Ticket{all: n, Evict: end, source: o, number: n.sequence}
-	c.place = o.newcomers.PushBack(c)
-	n.count++
-	if o.newcomers.Len() == 1 {
-		heap.Push(&n.crowded, o)
+	l.sequence++
+	t := &Ticket{lobby: l, Evict: evict, source: src, number: l.sequence}
+	t.element = src.tickets.PushBack(t)
+	l.count++
+	if src.tickets.Len() == 1 {
+		heap.Push(&l.bySize, src)
 	} else {
-		heap.Fix(&n.crowded, o.index)
+		heap.Fix(&l.bySize, src.index)
 	}
-	return c
+	return t
 }
 
-// Shed takes out the newcomer that has to give way if there are more than max, and returns it, nil if there are not.
-func (n *Lobby) Shed(max int) *Ticket {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.count == 0 || n.count <= max {
+// Shed removes and returns the next ticket to evict, or nil if the lobby holds at most max tickets. The
+// caller calls Evict.
+func (l *Lobby) Shed(max int) *Ticket {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.count == 0 || l.count <= max {
 		return nil
 	}
-	c := n.crowded[0].oldest()
-	n.remove(c)
-	return c
+	t := l.bySize[0].oldest()
+	l.remove(t)
+	return t
 }
 
-// Leave is called when the connection has proved who it is, or has ended. It reports whether it was still one
-// of the newcomers: it may have had to give way, or have left before. A nil newcomer has never been one.
-func (c *Ticket) Leave() bool {
-	if c == nil {
+// Leave removes the ticket when its connection has authenticated or ended. It reports false if the ticket was
+// evicted, has already left, or is nil.
+func (t *Ticket) Leave() bool {
+	if t == nil {
 		return false
 	}
-	c.all.mu.Lock()
-	defer c.all.mu.Unlock()
-	if c.place == nil {
+	t.lobby.mu.Lock()
+	defer t.lobby.mu.Unlock()
+	if t.element == nil {
 		return false
 	}
-	c.all.remove(c)
+	t.lobby.remove(t)
 	return true
 }
 
-// remove takes out a newcomer that is there. The caller holds mu.
-func (n *Lobby) remove(c *Ticket) {
-	o := c.source
-	o.newcomers.Remove(c.place)
-	c.place = nil
-	n.count--
-	if o.newcomers.Len() > 0 {
-		heap.Fix(&n.crowded, o.index)
+// remove removes a ticket that is in the lobby. The caller holds mu.
+func (l *Lobby) remove(t *Ticket) {
+	src := t.source
+	src.tickets.Remove(t.element)
+	t.element = nil
+	l.count--
+	if src.tickets.Len() > 0 {
+		heap.Fix(&l.bySize, src.index)
 		return
 	}
-	heap.Remove(&n.crowded, o.index)
-	delete(n.sources, o.network)
+	heap.Remove(&l.bySize, src.index)
+	delete(l.sources, src.network)
 }
 
-func (o *source) oldest() *Ticket { return o.newcomers.Front().Value.(*Ticket) }
+func (src *source) oldest() *Ticket { return src.tickets.Front().Value.(*Ticket) }
 
-// sources implement [heap.Interface]. Of those with equally many newcomers the one comes first that has the oldest.
-type sources []*source
+// sourceHeap implements [heap.Interface]. Among sources of equal size, the source with the oldest ticket is
+// first.
+type sourceHeap []*source
 
-func (s sources) Len() int { return len(s) }
+func (s sourceHeap) Len() int { return len(s) }
 
-func (s sources) Less(i, j int) bool {
-	if a, b := s[i].newcomers.Len(), s[j].newcomers.Len(); a != b {
+func (s sourceHeap) Less(i, j int) bool {
+	if a, b := s[i].tickets.Len(), s[j].tickets.Len(); a != b {
 		return a > b
 	}
 	return s[i].oldest().number < s[j].oldest().number
 }
 
-func (s sources) Swap(i, j int) {
+func (s sourceHeap) Swap(i, j int) {
 	s[i], s[j] = s[j], s[i]
 	s[i].index, s[j].index = i, j
 }
 
-func (s *sources) Push(x any) {
-	o := x.(*source)
-	o.index = len(*s)
-	*s = append(*s, o)
+func (s *sourceHeap) Push(x any) {
+	src := x.(*source)
+	src.index = len(*s)
+	*s = append(*s, src)
 }
 
-func (s *sources) Pop() any {
+func (s *sourceHeap) Pop() any {
 	last := len(*s) - 1
-	o := (*s)[last]
+	src := (*s)[last]
 	(*s)[last] = nil
 	*s = (*s)[:last]
-	return o
+	return src
 }

@@ -5,26 +5,27 @@ import (
 	"time"
 )
 
-// Rate lets a number of things happen in a second. The zero value is ready to use.
+// Rate limits events per second. The zero value is ready to use.
 type Rate struct {
 	mu         sync.Mutex // guards the rest
-	second     int64      // the current one
-	n          int        // what happened in it
-	suppressed int        // what was not allowed, and not yet reported
+	second     int64      // the current Unix second
+	n          int        // events in this second
+	suppressed int        // refused events that are not yet reported
 }
 
-// Allow reports whether one more is allowed if limit are in a second, and, at the first that is, how many were not before.
-func (l *Rate) Allow(now time.Time, limit int) (ok bool, suppressed int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if second := now.Unix(); second != l.second {
-		l.second, l.n = second, 0
+// Allow reports whether another event is allowed, at limit events per second. If so, it also returns the
+// number of events refused since the last allowed event.
+func (r *Rate) Allow(now time.Time, limit int) (ok bool, suppressed int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if second := now.Unix(); second != r.second {
+		r.second, r.n = second, 0
 	}
-	if l.n++; l.n > limit {
-		l.suppressed++
+	if r.n++; r.n > limit {
+		r.suppressed++
 		return false, 0
 	}
-	suppressed, l.suppressed = l.suppressed, 0
+	suppressed, r.suppressed = r.suppressed, 0
 	return true, suppressed
 }
 

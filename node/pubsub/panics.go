@@ -25,7 +25,7 @@ import (
 // other files. If they take a lock, defer releases it. What batches leave to others, abandon puts right.
 var contained = []string{
 	// from the socket to an operation
-	"transport/read.go", "transport/inbound.go", "transport/socket.go", "transport/secured.go", "transport/frames.go",
+	"transport/read.go", "transport/inbound.go", "transport/socket.go", "transport/pollable.go", "transport/tlsstream.go", "transport/websocket.go",
 	"transport/codec.go", "transport/tls.go", "transport/close.go", "pubsub/reader.go", "node/compression.go", "pubsub/conclude.go",
 	"node/proxyprotocol.go", "node/handshaketls.go", "node/routetls.go", "node/accept.go", "pubsub/panics.go",
 	// what it asks for
@@ -36,7 +36,7 @@ var contained = []string{
 	"pubsub/cache.go", "pubsub/cachelimits.go", "pubsub/choose.go", "pubsub/group.go", "pubsub/peergroup.go", "pubsub/imports.go",
 	"auth/rules.go", "auth/patterns.go", "subjects/subject.go", "subjects/transform.go", "subjects/overlap.go",
 	// rendering it
-	"pubsub/batch.go", "transport/stream.go", "pubsub/holes.go",
+	"pubsub/batch.go", "transport/buffer.go", "pubsub/holes.go",
 }
 
 // guard calls a function that reads from the connection, and returns a panic in it as the end of the connection,

@@ -9,42 +9,43 @@ import (
 	"time"
 )
 
-// longVisit is how long greeting one connection may take, which never waits for its other side.
-const longVisit = 5 * time.Second
+// maxServeTime is how long the serve callback may take for one connection. It never waits for the peer.
+const maxServeTime = 5 * time.Second
 
-// Acceptor is what can be seen from outside of a goroutine that accepts connections.
+// Acceptor runs an accept loop, and lets other goroutines check that the loop is not stuck.
 type Acceptor struct {
-	opened atomic.Int64 // when the greeting under way has begun, in nanoseconds; 0 if there is none
+	busySince atomic.Int64 // start of the current serve call in Unix nanoseconds; 0 if there is none
 }
 
-func (d *Acceptor) begin() { d.opened.Store(time.Now().UnixNano()) }
+func (a *Acceptor) begin() { a.busySince.Store(time.Now().UnixNano()) }
 
-func (d *Acceptor) end() { d.opened.Store(0) }
+func (a *Acceptor) end() { a.busySince.Store(0) }
 
-// Stuck reports whether the goroutine is stuck in greeting somebody.
-func (d *Acceptor) Stuck(now time.Time) bool {
-	opened := d.opened.Load()
-	return opened != 0 && now.UnixNano()-opened > int64(longVisit)
+// Stuck reports whether the current serve call has taken too long.
+func (a *Acceptor) Stuck(now time.Time) bool {
+	since := a.busySince.Load()
+	return since != 0 && now.UnixNano()-since > int64(maxServeTime)
 }
 
-// Run hands connections to serve until the listener is closed.
-func (d *Acceptor) Run(ctx context.Context, listener net.Listener, log *slog.Logger, whom string, serve func(net.Conn)) {
+// Run passes accepted connections to serve until the listener is closed. It retries after errors, with
+// backoff. kind names the connections in the log.
+func (a *Acceptor) Run(ctx context.Context, listener net.Listener, log *slog.Logger, kind string, serve func(net.Conn)) {
 	const maxPause = time.Second
 	pause := time.Duration(0)
 	for {
 		nc, err := listener.Accept()
 		if err == nil {
 			pause = 0
-			d.begin()
+			a.begin()
 			serve(nc)
-			d.end()
+			a.end()
 			continue
 		}
 		if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return
 		}
 		pause = min(max(2*pause, 10*time.Millisecond), maxPause)
-		log.Error("Cannot accept a "+whom+", will try again", "error", err, "after", pause)
+		log.Error("Cannot accept a "+kind+", will try again", "error", err, "after", pause)
 		select {
 		case <-ctx.Done():
 			return

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// RemoteAddr returns the address of the other side.
+// RemoteAddr returns the peer's address.
 func (c *Conn) RemoteAddr() string {
 	if addr := c.proxied.Load(); addr != nil {
 		return *addr
@@ -17,12 +17,12 @@ func (c *Conn) RemoteAddr() string {
 	return c.remote
 }
 
-// IP returns the address of the other side without its port.
+// IP returns the peer's address without the port.
 func (c *Conn) IP() string {
 	addr := c.RemoteAddr()
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return addr // no TCP connection
+		return addr // not a TCP connection
 	}
 	if _, err := strconv.Atoi(port); err != nil {
 		return addr
@@ -30,13 +30,13 @@ func (c *Conn) IP() string {
 	return host
 }
 
-// Addr returns the address of the other side, which is not valid if that is no IP address.
+// Addr returns the peer's IP address, or the zero value if it has none.
 func (c *Conn) Addr() netip.Addr {
 	addr, _ := netip.ParseAddr(c.IP())
 	return addr
 }
 
-// HostPort returns the address of the other side, if it has one.
+// HostPort returns the peer's host and port, or zero values if it has none.
 func (c *Conn) HostPort() (ip string, port int) {
 	host, text, err := net.SplitHostPort(c.RemoteAddr())
 	if err != nil {
@@ -46,8 +46,8 @@ func (c *Conn) HostPort() (ip string, port int) {
 	return host, port
 }
 
-// SplitAdvertised splits host:port; a missing port is reported as 0. An IPv6 address has brackets in either case, of which
-// the host has none.
+// SplitAdvertised splits host:port, and returns 0 for a missing port. An IPv6 address needs brackets even
+// without a port. The returned host has no brackets.
 func SplitAdvertised(hostport string) (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(hostport)
 	var addrErr *net.AddrError
@@ -66,10 +66,10 @@ func SplitAdvertised(hostport string) (host string, port int, err error) {
 	return host, port, nil
 }
 
-// ReachableHosts returns the hosts at which others reach a listener on host. A wildcard address
-// stands for the addresses of the machine's interfaces that reach beyond it, those of IPv4 first, or
-// for loopback if there are no others. Those of IPv6 are left out where nobody can listen on them, and
-// link-local ones always: they mean nothing without the name of the interface.
+// ReachableHosts returns the hosts at which other machines can reach a listener on host. For a wildcard it
+// returns the global unicast addresses of all interfaces, IPv4 first, or loopback if there are none. It omits
+// IPv6 addresses if dual-stack sockets are unavailable. It always omits link-local addresses, which are
+// useless without an interface name.
 func ReachableHosts(host string) []string {
 	if ip := net.ParseIP(host); host != "" && (ip == nil || !ip.IsUnspecified()) {
 		return []string{host}
@@ -89,7 +89,7 @@ func ReachableHosts(host string) []string {
 			v6 = append(v6, network.IP.String())
 		}
 	}
-	if len(v6) > 0 && !hasBothFamilies() {
+	if len(v6) > 0 && !hasDualStack() {
 		v6 = nil
 	}
 	if all := slices.Concat(v4, v6); len(all) > 0 {
@@ -98,10 +98,10 @@ func ReachableHosts(host string) []string {
 	return []string{"127.0.0.1"}
 }
 
-// SetRemoteAddr replaces the address of the other side with the one that a proxy reports.
+// SetRemoteAddr replaces the peer's address with the address that a proxy reports.
 func (c *Conn) SetRemoteAddr(addr string) { c.proxied.Store(&addr) }
 
-// LocalAddr returns the address of this side.
+// LocalAddr returns the local address.
 func (c *Conn) LocalAddr() string { return c.sock.nc.LocalAddr().String() }
 
 // RandomPort as a port lets the kernel choose a free one.

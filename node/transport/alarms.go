@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Alarms calls functions at set times, all from one goroutine, so that a connection needs neither
-// a goroutine nor a timer of its own to be pinged.
+// Alarms calls functions at set times, all from one goroutine. So a connection needs neither a goroutine nor
+// a timer for its PINGs.
 type Alarms struct {
 	wake chan struct{}
 
@@ -16,22 +16,22 @@ type Alarms struct {
 	heap alarmHeap
 }
 
-// Alarm is one function to call. fire must not block; it returns the time of the next call, or the
-// zero time if there is none.
+// Alarm is a scheduled callback. Fire must not block. It returns the time of the next call, or the zero time
+// for none.
 type Alarm struct {
-	Fire  func(now time.Time) time.Time
-	at    time.Time
-	index int // in the heap, from 1; 0 if it is not set
-	dead  bool
+	Fire     func(now time.Time) time.Time
+	at       time.Time
+	index    int // heap position, counted from 1; 0 if the alarm is not set
+	canceled bool
 }
 
 func newAlarms() *Alarms { return &Alarms{wake: make(chan struct{}, 1)} }
 
-// Set makes a ring at the given time, instead of the one set before; at the zero time it does not ring.
+// Set schedules a for the given time and replaces any earlier schedule. The zero time unsets a.
 func (s *Alarms) Set(a *Alarm, at time.Time) {
 	s.mu.Lock()
-	if !a.dead {
-		s.place(a, at)
+	if !a.canceled {
+		s.schedule(a, at)
 	}
 	first := len(s.heap) > 0 && s.heap[0] == a
 	s.mu.Unlock()
@@ -43,16 +43,16 @@ func (s *Alarms) Set(a *Alarm, at time.Time) {
 	}
 }
 
-// Cancel keeps a from ever ringing again. fire may still be running when it returns.
+// Cancel disables a permanently. Fire may still be running when Cancel returns.
 func (s *Alarms) Cancel(a *Alarm) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.place(a, time.Time{})
-	a.dead = true
+	s.schedule(a, time.Time{})
+	a.canceled = true
 }
 
-// place puts a where it belongs in the heap; the zero time takes it out.
-func (s *Alarms) place(a *Alarm, at time.Time) {
+// schedule moves a to its position in the heap. The zero time removes it. The caller holds the lock.
+func (s *Alarms) schedule(a *Alarm, at time.Time) {
 	a.at = at
 	switch {
 	case at.IsZero() && a.index != 0:
@@ -65,12 +65,12 @@ func (s *Alarms) place(a *Alarm, at time.Time) {
 	}
 }
 
-// Run rings the alarms until ctx ends.
+// Run fires the alarms until ctx ends.
 func (s *Alarms) Run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		timer.Reset(s.ring())
+		timer.Reset(s.fireDue())
 		select {
 		case <-ctx.Done():
 			return
@@ -80,8 +80,8 @@ func (s *Alarms) Run(ctx context.Context) {
 	}
 }
 
-// ring calls all functions that are due and returns the time until the next.
-func (s *Alarms) ring() time.Duration {
+// fireDue fires all due alarms and returns the time until the next alarm.
+func (s *Alarms) fireDue() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.heap) > 0 {
@@ -90,19 +90,19 @@ func (s *Alarms) ring() time.Duration {
 		if wait := a.at.Sub(now); wait > 0 {
 			return wait
 		}
-		s.place(a, time.Time{})
+		s.schedule(a, time.Time{})
 		s.mu.Unlock()
 		next := a.Fire(now)
 		s.mu.Lock()
 		// An alarm that was set again in the meantime keeps that time.
-		if a.index == 0 && !a.dead && !next.IsZero() {
-			s.place(a, next)
+		if a.index == 0 && !a.canceled && !next.IsZero() {
+			s.schedule(a, next)
 		}
 	}
 	return time.Hour
 }
 
-// alarmHeap is a container/heap of alarms, the next one first.
+// alarmHeap implements [heap.Interface], with the earliest alarm first.
 type alarmHeap []*Alarm
 
 func (h alarmHeap) Len() int           { return len(h) }
@@ -127,7 +127,7 @@ func (h *alarmHeap) Pop() any {
 	return a
 }
 
-// IsSet reports whether a is going to ring.
+// IsSet reports whether a is scheduled.
 func (s *Alarms) IsSet(a *Alarm) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,23 +9,23 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestAlarmOrder compares which alarms ring, and in which order, with a plain list.
+// TestAlarmOrder checks against a plain list which alarms fire, and in which order.
 func TestAlarmOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newAlarms()
 		base := time.Now().Add(-time.Hour) // all are due
-		var rang []int
+		var fired []int
 		alarms := make([]Alarm, rapid.IntRange(1, 20).Draw(rt, "alarms"))
-		at := make([]int, len(alarms)) // 0 is not set
+		at := make([]int, len(alarms)) // 0 means not set
 		for i := range alarms {
 			alarms[i].Fire = func(time.Time) time.Time {
-				rang = append(rang, i)
+				fired = append(fired, i)
 				return time.Time{}
 			}
 		}
 		for range rapid.IntRange(0, 60).Draw(rt, "steps") {
 			i := rapid.IntRange(0, len(alarms)-1).Draw(rt, "alarm")
-			if alarms[i].dead {
+			if alarms[i].canceled {
 				s.Set(&alarms[i], base) // has no effect any more
 			} else if at[i] = rapid.IntRange(0, 1000).Draw(rt, "at"); at[i] == 0 {
 				s.Cancel(&alarms[i])
@@ -33,19 +33,19 @@ func TestAlarmOrder(t *testing.T) {
 				s.Set(&alarms[i], base.Add(time.Duration(at[i])*time.Second))
 			}
 		}
-		s.ring()
+		s.fireDue()
 		for i, a := range at {
-			if (a > 0) != slices.Contains(rang, i) {
-				rt.Fatalf("alarm %d set to %d, rang %v", i, a, rang)
+			if (a > 0) != slices.Contains(fired, i) {
+				rt.Fatalf("alarm %d set to %d, fired %v", i, a, fired)
 			}
 		}
-		if !slices.IsSortedFunc(rang, func(i, j int) int { return at[i] - at[j] }) {
-			rt.Fatalf("rang in the order %v of times %v", rang, at)
+		if !slices.IsSortedFunc(fired, func(i, j int) int { return at[i] - at[j] }) {
+			rt.Fatalf("fired in the order %v of times %v", fired, at)
 		}
 	})
 }
 
-func TestCancelWhileRinging(t *testing.T) {
+func TestCancelWhileFiring(t *testing.T) {
 	s := newAlarms()
 	var a Alarm
 	a.Fire = func(now time.Time) time.Time {
@@ -53,21 +53,21 @@ func TestCancelWhileRinging(t *testing.T) {
 		return now
 	}
 	s.Set(&a, time.Now())
-	s.ring()
+	s.fireDue()
 	if len(s.heap) != 0 {
 		t.Error("a cancelled alarm is still set")
 	}
 }
 
-func TestAlarmRingsAgain(t *testing.T) {
+func TestAlarmRepeats(t *testing.T) {
 	s := newAlarms()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() { s.Run(ctx); close(ended) }()
-	rang := make(chan struct{})
+	fired := make(chan struct{})
 	n := 0
 	a := Alarm{Fire: func(now time.Time) time.Time {
-		rang <- struct{}{}
+		fired <- struct{}{}
 		if n++; n == 3 {
 			return time.Time{}
 		}
@@ -75,7 +75,7 @@ func TestAlarmRingsAgain(t *testing.T) {
 	}}
 	s.Set(&a, time.Now().Add(time.Millisecond))
 	for range 3 {
-		<-rang
+		<-fired
 	}
 	cancel()
 	<-ended

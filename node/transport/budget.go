@@ -2,50 +2,49 @@ package transport
 
 import "sync/atomic"
 
-// piece is a part of a chunk that is to be written.
+// piece is the part of a chunk that one connection still has to write.
 type piece struct {
 	data  []byte
 	chunk *chunk
 }
 
-// chunk is memory that holds bytes for one or more connections. It counts against the budget of the
-// node until the last of them has written its part.
+// chunk holds queued bytes for one or more connections. It counts against the budget until the last
+// connection has written its piece.
 type chunk struct {
 	budget *pendingBudget
 	pool   *bufferPool
-	buf    *buffer
+	buf    *block
 	refs   atomic.Int32
 }
 
-// pendingBudget is the memory that waits for all connections of a node.
+// pendingBudget tracks the memory in the queues of all connections.
 type pendingBudget struct {
 	limit  atomic.Int64
-	bytes  atomic.Int64 // of memory, counted once if several connections share it
-	queued atomic.Int64 // the bytes in all queues together
-	queues atomic.Int64 // connections with something in their queue
+	bytes  atomic.Int64 // allocated memory; a shared chunk counts once
+	queued atomic.Int64 // sum of all backlogs
+	queues atomic.Int64 // number of non-empty queues
 }
 
-// exceeded reports whether the budget is used up and a connection with n bytes in its queue is one
-// of those with the most.
-func (b *pendingBudget) exceeded(n int) bool {
+// isExceeded reports whether the budget is used up and a backlog of n bytes is at least the average.
+func (b *pendingBudget) isExceeded(n int) bool {
 	return b.bytes.Load() > b.limit.Load() && int64(n)*b.queues.Load() >= b.queued.Load()
 }
 
-// short reports whether n bytes in the queue of a connection are more than half of what is left of the budget. So one
-// connection gets along with a third of it, many with most of it, and there is always room for what publishers send
+// isLow reports whether a backlog of n bytes exceeds half of the remaining budget. So one connection can use
+// a third of the budget, and many can use most of it. The remainder absorbs the bytes that publishers send
 // before they are slowed down.
-func (b *pendingBudget) short(n int) bool {
+func (b *pendingBudget) isLow(n int) bool {
 	return int64(n) > (b.limit.Load()-b.bytes.Load())/2
 }
 
-// overdrawn reports whether a good deal more waits than the budget has.
-func (b *pendingBudget) overdrawn() bool {
+// isOverdrawn reports whether the budget is exceeded by more than an eighth.
+func (b *pendingBudget) isOverdrawn() bool {
 	limit := b.limit.Load()
 	return b.bytes.Load() > limit+limit/8
 }
 
-// resized notes that the queue of a connection went from one length in bytes to another.
-func (b *pendingBudget) resized(from, to int) {
+// recordResize records a change in the backlog of one connection.
+func (b *pendingBudget) recordResize(from, to int) {
 	b.queued.Add(int64(to - from))
 	switch {
 	case from == 0 && to > 0:

@@ -5,33 +5,33 @@ import (
 	"time"
 )
 
-// lingerTime and lingerBytes bound how long a connection is still read that was sent an error. Closing
-// it with unread bytes would reset it, and the other side might never see why.
+// lingerTime and lingerBytes limit how long a connection is still read after it was sent an error. Closing a
+// socket with unread bytes resets it, and the peer might never see the error.
 const (
 	lingerTime = 200 * time.Millisecond
-	// alertTime is the same for the alert by which TLS says why there is no handshake. Whoever gets it has
-	// a good deal to compute first, and may write before it reads.
-	alertTime   = time.Second
-	lingerBytes = 1 << 20
-	// hasteTime is either of them when descriptors are short. What was sent arrives in any case, unless the other
-	// side sends something at the same moment.
-	hasteTime = 10 * time.Millisecond
+	// alertLingerTime replaces lingerTime after a TLS handshake alert. The peer has much to compute first,
+	// and may write before it reads.
+	alertLingerTime = time.Second
+	lingerBytes     = 1 << 20
+	// shortLingerTime replaces both times when file descriptors are scarce. The error still arrives, unless
+	// the peer sends at the same moment.
+	shortLingerTime = 10 * time.Millisecond
 )
 
-// hearTime and hearBytes bound how long a client is waited for, and heard, that goes on to send although its
-// node stops. One that has sent nothing for lingerTime has nothing more to say, and what was on its way is no
-// more than two sockets hold. The time in which the node carries out what has come is not that of the client.
+// maxRestWait and maxRestBytes limit ReadRest for a client that keeps sending during a shutdown. A client
+// that is silent for lingerTime has finished, and its bytes in flight fit two socket buffers. Only waiting
+// counts against maxRestWait; processing does not.
 const (
-	hearTime  = 2 * time.Second
-	hearBytes = 32 << 20
+	maxRestWait  = 2 * time.Second
+	maxRestBytes = 32 << 20
 )
 
-// flushTime bounds how long a connection that ends may take to receive what waits for it. A route of a node
-// that stops has the time that any write has.
-const flushTime = time.Second
+// flushTimeout limits how long a closing connection may take to receive its backlog. At a shutdown, a patient
+// connection gets its full write deadline instead.
+const flushTimeout = time.Second
 
-// End asks the connection to end in good order. It may be called from any goroutine; the first
-// reason counts. It reports whether that is e.
+// End asks the reader to close the connection gracefully. Any goroutine may call it. The first ending wins,
+// and End reports whether that is e.
 func (c *Conn) End(e *Ending) bool {
 	first := c.ending.CompareAndSwap(nil, e)
 	if first {
@@ -40,44 +40,45 @@ func (c *Conn) End(e *Ending) bool {
 	return first
 }
 
-// Cut ends the connection at once, even if it is ending in good order already. What waits for it is
-// lost. It reports whether e is the reason.
+// Cut closes the socket at once, even during a graceful end, and drops the backlog. It reports whether e is
+// the first ending.
 func (c *Conn) Cut(e *Ending) bool {
-	first := c.forget(e)
+	first := c.abort(e)
 	c.closeSocket()
 	return first
 }
 
-// forget is cut without closing the socket, which has to wait for the goroutines that read or write there.
-func (c *Conn) forget(e *Ending) bool {
+// abort is Cut without closing the socket, because closing waits for the goroutines that use the socket.
+func (c *Conn) abort(e *Ending) bool {
 	first := c.ending.CompareAndSwap(nil, e)
 	c.out.discard(&c.engine.budget)
 	return first
 }
 
-// cutSlow cuts a connection that does not read fast enough, and for which so many bytes wait.
-func (c *Conn) cutSlow(reason Reason, waiting int, err error) {
-	c.forgetSlow(reason, waiting, err)
+// cutSlow cuts the connection as a slow consumer with the given backlog.
+func (c *Conn) cutSlow(reason Reason, backlog int, err error) {
+	c.abortSlow(reason, backlog, err)
 	c.closeSocket()
 }
 
-// forgetSlow is cutSlow without closing the socket.
-func (c *Conn) forgetSlow(reason Reason, waiting int, err error) {
-	if c.forget(&Ending{Reason: reason, Err: err, Pending: waiting}) {
+// abortSlow is cutSlow without closing the socket.
+func (c *Conn) abortSlow(reason Reason, backlog int, err error) {
+	if c.abort(&Ending{Reason: reason, Err: err, Pending: backlog}) {
 		c.owner.Slow()
 	}
 }
 
-// ReadRest carries out what a client goes on to send, as long as there is time.
+// ReadRest reads the bytes that a client still sends during a shutdown, and calls consume after each read. It
+// stops at an error, when the client pauses, or at a limit on time or bytes.
 func (c *Conn) ReadRest(consume func() error) (err error) {
 	if len(c.in.unread()) > 0 {
 		err = consume()
 	}
 	var waited, took time.Duration
-	for heard := 0; err == nil && waited < hearTime && heard < hearBytes && c.engine.hasTimeToRead(); waited += took {
+	for total := 0; err == nil && waited < maxRestWait && total < maxRestBytes && c.engine.hasTimeToRead(); waited += took {
 		before := len(c.in.unread())
-		took, err = c.hear()
-		heard += len(c.in.unread()) - before
+		took, err = c.readBriefly()
+		total += len(c.in.unread()) - before
 		if err == nil {
 			err = consume()
 		}
@@ -85,32 +86,32 @@ func (c *Conn) ReadRest(consume func() error) (err error) {
 	return err
 }
 
-// linger lets the other side read what it was sent before the connection is torn down, see ignore.
-func (c *Conn) linger(d time.Duration, most int) {
+// linger closes the sending half and discards input for a while, so that the peer can read all it was sent.
+func (c *Conn) linger(d time.Duration, maxBytes int) {
 	if c.closeWrite() {
-		c.ignore(d, most)
+		c.discardInput(d, maxBytes)
 	}
 }
 
-// sayGoodbye is linger after an error. While descriptors are short, or an eighth of them is taken by connections that linger,
-// it makes haste, since others wait for them.
-func (c *Conn) sayGoodbye(patience time.Duration) {
+// lingerAfterError lingers after an error was sent. It shortens the timeout if file descriptors have run out
+// or lingering connections hold an eighth of them, because new connections need them.
+func (c *Conn) lingerAfterError(timeout time.Duration) {
 	e := c.engine
 	lingering, files := e.lingering.Add(1), e.openFiles.Load()
-	if e.short.Load() || files > 0 && lingering > files/8 {
-		patience = hasteTime
+	if e.outOfFiles.Load() || files > 0 && lingering > files/8 {
+		timeout = shortLingerTime
 	}
-	c.linger(patience, lingerBytes)
+	c.linger(timeout, lingerBytes)
 	e.lingering.Add(-1)
 }
 
-// ignore drops what comes until the time is up, it is more than most bytes or the other side closes.
-func (c *Conn) ignore(d time.Duration, most int) {
+// discardInput reads and drops bytes until d has passed, maxBytes are read, or the peer closes.
+func (c *Conn) discardInput(d time.Duration, maxBytes int) {
 	nc := c.sock.nc
 	nc.SetReadDeadline(time.Now().Add(d))
 	buf := c.engine.buffers.get(minBufferSize)
 	defer c.engine.buffers.put(buf)
-	for total := 0; total < most; {
+	for total := 0; total < maxBytes; {
 		n, err := nc.Read(buf.data)
 		if err != nil {
 			return
@@ -119,7 +120,7 @@ func (c *Conn) ignore(d time.Duration, most int) {
 	}
 }
 
-// Ending returns why the connection ends, or nil if it does not.
+// Ending returns why the connection ends, or nil while it is open.
 func (c *Conn) Ending() *Ending { return c.ending.Load() }
 
 // Close sends lastLine, flushes, closes the socket and frees all memory. The reader calls it after [Conn.End].
@@ -132,24 +133,24 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 	}
 	e, l := c.ending.Load(), c.limits.Load()
 	if e.Delay > 0 {
-		c.ignore(e.Delay, lingerBytes)
+		c.discardInput(e.Delay, lingerBytes)
 	}
 	c.SendLine(lastLine)
 	shutdown := e.Reason == ReasonServerShutdown
 	timeout := l.WriteDeadline
 	if !shutdown || !l.Patient {
-		timeout = min(timeout, flushTime)
+		timeout = min(timeout, flushTimeout)
 	}
 	flushed := c.flush(timeout)
-	if f := c.sock.frames; f != nil && flushed {
-		f.sayWhy(e)
+	if s := c.sock.ws; s != nil && flushed {
+		s.sendClose(e)
 	}
 	switch {
 	case !flushed && c.sock.tls != nil: // another goroutine is still writing
 	case e.Reason == ReasonTLSHandshake && !e.IsProbe():
-		c.sayGoodbye(alertTime)
+		c.lingerAfterError(alertLingerTime)
 	case len(lastLine) > 0:
-		c.sayGoodbye(lingerTime) // the other side should see why
+		c.lingerAfterError(lingerTime) // the peer should see the error
 	case shutdown && !l.Patient:
 		if c.closeWrite() {
 			readRest()
@@ -157,7 +158,7 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 	case shutdown && flushed:
 		c.linger(timeout, math.MaxInt) // the messages of clients should reach the peer
 	case c.sock.tls != nil:
-		_ = c.sock.tls.CloseWrite() // the other side should know that nothing was cut off
+		_ = c.sock.tls.CloseWrite() // tells the peer that the stream was not truncated
 	}
 	c.closeSocket()
 	c.release()
@@ -165,12 +166,12 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 
 // release frees all memory of a connection whose socket is closed or detached.
 func (c *Conn) release() {
-	if f := c.sock.frames; f != nil {
-		f.release()
+	if s := c.sock.ws; s != nil {
+		s.release()
 	}
 	c.out.discard(&c.engine.budget)
 	c.in.release()
-	c.leaveRoom()
+	c.releaseReservation()
 }
 
 // closeWrite closes the sending half of the connection, and reports whether that worked.

@@ -11,14 +11,13 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// codec compresses what goes over a connection. Its reader belongs to the reading goroutine, its
-// writer to whoever has outbound.writing.
+// codec compresses a connection. The reader owns r, and the goroutine that set outbound.writing owns w.
 type codec struct {
 	r io.Reader
 	w *s2.Writer
 }
 
-// newCodec returns a codec for nc, of whose compressed bytes some have been read already.
+// newCodec returns a codec for nc. read holds compressed bytes that were already read from nc.
 func newCodec(nc net.Conn, read []byte, options []s2.WriterOption) *codec {
 	compressed := &compressedOnly{r: io.MultiReader(bytes.NewReader(read), nc)}
 	return &codec{
@@ -37,8 +36,8 @@ func (k *codec) write(pieces net.Buffers) error {
 	return k.w.Flush()
 }
 
-// compressedOnly is a reader that explains why a stream is not compressed: a peer that refuses a
-// connection says so before it has switched.
+// compressedOnly returns a helpful error if a stream is not compressed. A peer that refuses a connection
+// sends its error before it switches to compression.
 type compressedOnly struct {
 	r       io.Reader
 	started bool
@@ -50,8 +49,8 @@ func (c *compressedOnly) Read(b []byte) (int, error) {
 	n, err := c.r.Read(b)
 	if n > 0 && !c.started {
 		if b[0] != s2StreamBegin {
-			const shown = 200
-			line, _, _ := strings.Cut(string(b[:min(n, shown)]), "\r\n")
+			const maxQuoted = 200
+			line, _, _ := strings.Cut(string(b[:min(n, maxQuoted)]), "\r\n")
 			return 0, fmt.Errorf("peer sent %q instead of a compressed stream", line)
 		}
 		c.started = true
@@ -59,15 +58,13 @@ func (c *compressedOnly) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Compress has the connection compress everything from now on, in both directions. The reader calls
-// it when it has read the last operation that is not compressed.
+// Compress switches both directions to S2 compression. The reader calls it after it has consumed the last
+// uncompressed operation.
 func (c *Conn) Compress(options []s2.WriterOption) error {
 	k := newCodec(c.sock.stream(), bytes.Clone(c.in.unread()), options)
 	c.in.release()
-	if !c.settle(flushTime) {
-		return fmt.Errorf("nothing was read within %v", flushTime)
+	if !c.setCodec(k) {
+		return fmt.Errorf("the peer did not read its backlog within %v", flushTimeout)
 	}
-	defer c.out.mu.Unlock()
-	c.sock.codec = k
 	return nil
 }

@@ -26,40 +26,23 @@ type Conn struct {
 	encryption atomic.Pointer[tls.ConnectionState]
 	ending     atomic.Pointer[Ending]
 
-	heard    atomic.Int64 // when bytes came last, in Unix nanoseconds
-	doubted  atomic.Int64 // when CheckSilence found the connection silent; 0 if it has not
-	stalls   atomic.Uint64
-	detached atomic.Bool // the socket has a new owner
-	hasRoom  bool        // the reader has memory for a large message, or waits for it
+	lastInput      atomic.Int64 // time of the last input, in Unix nanoseconds
+	silentSince    atomic.Int64 // time at which CheckSilence last found no input; 0 if no check is pending
+	stalls         atomic.Uint64
+	detached       atomic.Bool // the socket has a new owner
+	hasReservation bool        // the reader holds or awaits memory for a large message
 }
 
 // Owner is the layer above a connection. None of its methods is called for every message.
 type Owner interface {
 	// Idle is called by the reader before it waits.
 	Idle()
-	// Sending shows bytes that are about to be sent, if the engine traces.
+	// Sending receives the bytes that are about to be sent, if tracing is on.
 	Sending(b []byte)
 	// Slow is called when the connection is cut as a slow consumer.
 	Slow()
-	// Silent is called when [Conn.CheckSilence] finds that nothing has come.
+	// Silent is called when [Conn.CheckSilence] confirms that the peer has sent nothing.
 	Silent()
-}
-
-// Limits bound the backlog of a connection. All connections of one kind share them.
-type Limits struct {
-	// MaxPending is the backlog in bytes above which the connection is cut. Publishers are slowed down from
-	// three quarters of it.
-	MaxPending int
-	// WriteDeadline is how long a blocked write may take.
-	WriteDeadline time.Duration
-	// NoStall drops messages for the connection instead of slowing down their publishers.
-	NoStall bool
-	// DropAbove, if positive, is the backlog above which everything is dropped. Such a connection is never
-	// cut, and never slows down a publisher.
-	DropAbove int
-	// Patient is for a connection that carries the messages of many clients. It may exceed MaxPending while
-	// the budget lasts, its reader is never held up, and a shutdown waits for its backlog.
-	Patient bool
 }
 
 // Open sets up a zero Conn on nc. The caller may store new limits at any time.
@@ -69,22 +52,12 @@ func (c *Conn) Open(e *Engine, nc net.Conn, id uint64, owner Owner, limits *atom
 	c.sock.init(nc)
 	c.in.init(&c.sock, &e.buffers, owner.Idle)
 	switch nc := nc.(type) {
-	case *frames:
+	case *wsStream:
 		nc.init(c)
-	case *secured:
+	case *tlsStream:
 		nc.pool, nc.in.pool = &e.buffers, &e.buffers
 		c.encryption.Store(new(nc.tls.ConnectionState()))
 	case *localConn:
 		c.sink = nc.sink
 	}
-}
-
-func (c *Conn) writeDeadline() time.Duration { return c.limits.Load().WriteDeadline }
-
-// pending returns the backlog in bytes.
-func (c *Conn) pending() int {
-	if c.sink != nil {
-		return c.sink.Pending()
-	}
-	return c.out.waiting()
 }

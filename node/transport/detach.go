@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ func (c *Conn) CanDetach() error {
 		return c.closedError()
 	case compressed:
 		return fmt.Errorf("transport: cannot detach a compressed connection: %w", errors.ErrUnsupported)
-	case c.sock.frames != nil:
+	case c.sock.ws != nil:
 		return fmt.Errorf("transport: cannot detach a WebSocket connection: %w", errors.ErrUnsupported)
 	}
 	return nil
@@ -75,7 +76,7 @@ func (c *Conn) Restore(e *Engine, nc net.Conn, s State, owner Owner, limits *ato
 	switch nc := nc.(type) {
 	case nil:
 		return errors.New("transport: cannot restore a connection without a socket")
-	case *secured:
+	case *tlsStream:
 		if t := nc.tls.ConnectionState(); t.Version != s.TLSVersion || t.CipherSuite != s.TLSCipher {
 			return errors.New("transport: invalid state: TLSVersion and TLSCipher do not match the stream")
 		}
@@ -86,7 +87,7 @@ func (c *Conn) Restore(e *Engine, nc net.Conn, s State, owner Owner, limits *ato
 	}
 	c.Open(e, nc, s.ID, owner, limits)
 	c.Start, c.remote = s.Start, s.RemoteAddr
-	c.heard.Store(s.LastInput)
+	c.lastInput.Store(s.LastInput)
 	c.stalls.Store(s.Stalls)
 	if s.TLSVersion != 0 && c.TLS() == nil {
 		c.encryption.Store(&tls.ConnectionState{HandshakeComplete: true, Version: s.TLSVersion, CipherSuite: s.TLSCipher})
@@ -94,4 +95,17 @@ func (c *Conn) Restore(e *Engine, nc net.Conn, s State, owner Owner, limits *ato
 	c.in.preload(s.Unread)
 	c.resumeWriter(&s)
 	return nil
+}
+
+// Hijack gives up the connection and returns its byte stream, with TLS if it has any, and the unread bytes. The
+// reader calls it in place of Close. The backlog is written first; if that takes too long, the stream is closed.
+func (c *Conn) Hijack() (nc net.Conn, unread []byte) {
+	if !c.flush(flushTimeout) {
+		c.Cut(&Ending{Reason: ReasonSlowWrite})
+	}
+	c.sock.nc.SetWriteDeadline(time.Time{})
+	unread = bytes.Clone(c.in.unread())
+	c.in.release()
+	c.releaseReservation()
+	return c.sock.stream(), unread
 }

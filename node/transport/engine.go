@@ -12,11 +12,11 @@ import (
 
 // Options configure an [Engine].
 type Options struct {
-	// PendingBudget is the number of bytes that may wait for all connections together.
+	// PendingBudget limits the memory of all backlogs together, in bytes.
 	PendingBudget int
 	// OpenFiles is the number of files that the process may open; 0 is no limit.
 	OpenFiles int
-	// Trace shows all sent bytes to [Owner.Sending].
+	// Trace passes all sent bytes to [Owner.Sending].
 	Trace bool
 
 	// WideFanOut is the number of receivers from which extra goroutines write a batch; 0 is 2,048.
@@ -25,9 +25,10 @@ type Options struct {
 	MaxPause time.Duration
 }
 
-// Engine holds what all connections of a node share: buffers, the memory budget, alarms and goroutines.
+// Engine holds the resources that all connections of a node share: buffers, the memory budget, alarms and
+// goroutines.
 type Engine struct {
-	// Alarms ring for all connections. The owner of the engine runs them.
+	// Alarms serves all connections. The owner of the engine calls [Alarms.Run].
 	Alarms *Alarms
 	// Goroutines counts all goroutines that serve connections. The owner of the engine waits for them.
 	Goroutines sync.WaitGroup
@@ -35,15 +36,14 @@ type Engine struct {
 	trace      atomic.Bool
 	openFiles  atomic.Int64
 	wideFanOut int
-	clients    iter.Seq2[*Conn, string]
 
-	buffers   bufferPool
-	budget    pendingBudget
-	arrivals  arrivals
-	relieving sync.Mutex   // held while slow consumers are chosen, see relieve
-	short     atomic.Bool  // only the spare file descriptors are left
-	lingering atomic.Int64 // connections that were sent an error and are not closed yet
-	readUntil atomic.Int64 // the deadline of ReadRest in Unix nanoseconds; 0 is none
+	buffers    bufferPool
+	budget     pendingBudget
+	readBudget readBudget
+	shedder    shedder
+	outOfFiles atomic.Bool  // only the spare file descriptors are left
+	lingering  atomic.Int64 // number of connections that linger after an error
+	readUntil  atomic.Int64 // the deadline of ReadRest in Unix nanoseconds; 0 is none
 }
 
 // NewEngine returns an engine. clients lists the connections that may be cut when the budget is used up, each
@@ -59,8 +59,8 @@ func NewEngine(o Options, clients iter.Seq2[*Conn, string]) (*Engine, error) {
 	case clients == nil:
 		return nil, errors.New("transport: clients is nil")
 	}
-	e := &Engine{Alarms: newAlarms(), wideFanOut: cmp.Or(o.WideFanOut, wideFanOut), clients: clients}
-	e.arrivals.init(&e.budget, cmp.Or(o.MaxPause, arrivalPause))
+	e := &Engine{Alarms: newAlarms(), wideFanOut: cmp.Or(o.WideFanOut, defaultWideFanOut), shedder: shedder{clients: clients}}
+	e.readBudget.init(&e.budget, cmp.Or(o.MaxPause, defaultMaxPause))
 	e.Reload(o)
 	return e, nil
 }
@@ -76,10 +76,12 @@ func (e *Engine) Reload(o Options) {
 func (e *Engine) Tracing() bool { return e.trace.Load() }
 
 // OutOfFiles reports whether the process has no file descriptor left for another connection.
-func (e *Engine) OutOfFiles() bool { return e.short.Load() }
+func (e *Engine) OutOfFiles() bool { return e.outOfFiles.Load() }
 
 // Memory returns the bytes held for slow receivers, and those held for large messages that are still arriving.
-func (e *Engine) Memory() (pending, arriving int64) { return e.budget.bytes.Load(), e.arrivals.bytes() }
+func (e *Engine) Memory() (pending, arriving int64) {
+	return e.budget.bytes.Load(), e.readBudget.bytes()
+}
 
 // SetReadRestDeadline sets the time at which [Conn.ReadRest] stops for all connections.
 func (e *Engine) SetReadRestDeadline(t time.Time) { e.readUntil.Store(t.UnixNano()) }

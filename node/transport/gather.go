@@ -5,51 +5,40 @@ import (
 	"time"
 )
 
-// gatherTime is how long after something has come from one connection a few bytes from another one
-// are a sign that more is about to come.
+// gatherTime is the window within which small sends from two connections suggest that more will follow.
 const gatherTime = 50 * time.Microsecond
 
-// gathering is the connections that a batch has bytes for which wait for those of others. Many
-// readers with little to say to the same receiver would each make a write of their own, which costs
-// more than everything else they do. So they queue their bytes, let the goroutines run that are
-// ready to, which may add theirs, and then write once. If none is ready, nothing waits.
+// gathering lists the receivers whose writes a batch delays. If many readers each wrote a few bytes to the
+// same receiver, the system calls would cost more than all their other work. So a reader queues its bytes,
+// yields to runnable goroutines that may add more, and then writes once. If no goroutine is runnable, there
+// is no delay.
 type gathering struct {
-	now   int64 // of the batch
+	now   int64 // time of the batch in Unix nanoseconds
 	conns []*Conn
 }
 
-// wants reports whether s is to wait for what others have for c.
-func (g *gathering) wants(c *Conn, from uint64, s *Buffer) bool {
-	return len(s.Data) <= smallWrite && c.out.sharedBy(from, g.now)
+// admit records a small send, and reports whether b should wait for the bytes of other senders.
+func (g *gathering) admit(c *Conn, from uint64, b *Buffer) bool {
+	return len(b.Data) <= smallWrite && c.out.recordSender(from, g.now)
 }
 
-// sharedBy notes that a connection sends something, and reports whether another one did so just now.
-func (o *outbound) sharedBy(from uint64, now int64) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	shared := o.from != from && now-o.at < int64(gatherTime)
-	o.from, o.at = from, now
-	return shared
-}
-
-// add queues s for a connection, and returns the number of bytes that wait.
-func (g *gathering) add(c *Conn, s *Buffer) (waiting int) {
-	waiting, mine := c.offer(s, false)
-	if mine {
+// add queues b for c and returns the backlog.
+func (g *gathering) add(c *Conn, b *Buffer) (backlog int) {
+	backlog, isWriter := c.sendLater(b, false)
+	if isWriter {
 		g.conns = append(g.conns, c)
 	}
-	return waiting
+	return backlog
 }
 
-// write writes what has gathered.
+// write yields once and then writes the queues.
 func (g *gathering) write() {
 	if len(g.conns) == 0 {
 		return
 	}
 	runtime.Gosched()
 	for _, c := range g.conns {
-		c.out.mu.Lock()
-		c.combine()
+		c.writeQueued()
 	}
 	clear(g.conns)
 	g.conns = g.conns[:0]

@@ -15,7 +15,7 @@ func TestGathering(t *testing.T) {
 		want bool
 	}{
 		{1, now, small, false},
-		{1, now, small, false}, // nobody else
+		{1, now, small, false}, // the same sender
 		{2, now, large, false},
 		{2, now + 1, small, true},
 		{2, now + 2, small, false},
@@ -23,7 +23,7 @@ func TestGathering(t *testing.T) {
 		{2, now + 3 + int64(gatherTime), small, false}, // too late
 	} {
 		g := gathering{now: step.at}
-		if got := g.wants(to, step.from, step.s); got != step.want {
+		if got := g.admit(to, step.from, step.s); got != step.want {
 			t.Errorf("step %d: %v", i, got)
 		}
 	}
@@ -34,7 +34,7 @@ func TestGathering(t *testing.T) {
 		t.Errorf("%d bytes waiting, the second one writes to %d connections", waiting, len(two.conns))
 	}
 	one.write()
-	if msgs := to.State().OutMsgs; to.out.waiting() != 0 || msgs != 2 || to.out.writing {
-		t.Errorf("%d bytes waiting after %d messages", to.out.waiting(), msgs)
+	if msgs := to.State().OutMsgs; to.out.backlog() != 0 || msgs != 2 || to.out.writing {
+		t.Errorf("%d bytes waiting after %d messages", to.out.backlog(), msgs)
 	}
 }

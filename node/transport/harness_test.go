@@ -156,3 +156,13 @@ func wantBytes(t testing.TB, nc net.Conn, want []byte) {
 		t.Errorf("read %d bytes %.20q (%v), want %d bytes %.20q", n, got, err, len(want), want)
 	}
 }
+
+// countingOwner counts callbacks.
+type countingOwner struct {
+	noOwner
+	idle, slow, silent atomic.Int32
+}
+
+func (o *countingOwner) Idle()   { o.idle.Add(1) }
+func (o *countingOwner) Slow()   { o.slow.Add(1) }
+func (o *countingOwner) Silent() { o.silent.Add(1) }

@@ -1,36 +1,36 @@
 package transport
 
-// maxReadBuffer is the largest buffer that is taken for more than one operation. Beyond it a larger
-// read saves nothing that a socket's own buffer has not lost already.
+// maxReadBuffer is the largest read buffer, unless one operation needs more. The socket's own buffer limits
+// the gain from larger reads.
 const maxReadBuffer = 256 << 10
 
-// calmReads is the number of reads in a row that must use less than a quarter of the buffer before
-// the next one is smaller.
-const calmReads = 16
+// maxSmallReads is the number of consecutive small reads after which the buffer shrinks. A small read fills
+// at most a quarter of the buffer.
+const maxSmallReads = 16
 
-// inbound holds what was read from a connection and not yet parsed. Between two batches, while it
-// waits for the socket, it holds no buffer unless there is half an operation in it.
+// inbound holds the bytes that were read and not yet parsed. While the reader waits, it holds a buffer only
+// for an incomplete operation.
 type inbound struct {
 	sock *socket
 	pool *bufferPool
 	idle func() // called before waiting
 
-	buf        *buffer // nil while there is nothing unread
-	start, end int     // the unread bytes of buf
-	size       int     // of the next buffer, as an index in bufferPool.sizes
-	calm       int     // small reads in a row
+	buf        *block // nil while there is nothing unread
+	start, end int    // the unread bytes of buf
+	class      int    // size class of the next buffer
+	smallReads int    // consecutive small reads
 
-	// Made once, see socket.read.
+	// The callbacks for socket.read are created once, to avoid allocations.
 	spaceFn func() []byte
 	waitFn  func()
 }
 
 func (in *inbound) init(sock *socket, pool *bufferPool, idle func()) {
 	in.sock, in.pool, in.idle = sock, pool, idle
-	in.spaceFn, in.waitFn = in.space, in.wait
+	in.spaceFn, in.waitFn = in.space, in.beforeWait
 }
 
-// unread returns the bytes to parse. They stay where they are until the next call of fill.
+// unread returns the bytes to parse. They are valid until the next fill.
 func (in *inbound) unread() []byte {
 	if in.buf == nil {
 		return nil
@@ -38,10 +38,10 @@ func (in *inbound) unread() []byte {
 	return in.buf.data[in.start:in.end]
 }
 
-// advance drops n bytes from the front of the unread ones.
+// advance consumes the first n unread bytes.
 func (in *inbound) advance(n int) { in.start += n }
 
-// fill waits for bytes and appends what is there to the unread ones.
+// fill waits for input and appends it to the unread bytes.
 func (in *inbound) fill() error {
 	n, err := in.sock.read(in.spaceFn, in.waitFn)
 	in.end += n
@@ -51,18 +51,18 @@ func (in *inbound) fill() error {
 	return err
 }
 
-// space returns the free part of the buffer, of which there is always some: it makes room by moving
-// what is unread to the front, and, if an operation fills the whole buffer, by taking a larger one.
-// So a connection occupies memory for what it has sent, not for what it has announced.
+// space returns the free part of the buffer, which is never empty. It moves the unread bytes to the front,
+// and takes a larger buffer if one operation fills the current one. So memory grows with the bytes received,
+// not with the size that the peer announces.
 func (in *inbound) space() []byte {
 	switch {
 	case in.buf == nil:
-		in.buf = in.pool.get(bufferBytes(in.size))
+		in.buf = in.pool.get(classBytes(in.class))
 		in.start, in.end = 0, 0
 	case in.start == 0 && in.end == len(in.buf.data):
 		in.move(4 * in.end)
-	case in.buf.size != in.size && in.end-in.start < bufferBytes(in.size):
-		in.move(bufferBytes(in.size))
+	case in.buf.class != in.class && in.end-in.start < classBytes(in.class):
+		in.move(classBytes(in.class))
 	case in.start > 0:
 		in.end = copy(in.buf.data, in.unread())
 		in.start = 0
@@ -70,17 +70,17 @@ func (in *inbound) space() []byte {
 	return in.buf.data[in.end:]
 }
 
-// wait is called before the reader waits.
-func (in *inbound) wait() {
+// beforeWait frees memory and notifies the owner before the reader waits.
+func (in *inbound) beforeWait() {
 	in.shrink()
 	in.idle()
 }
 
-// shrink gives back all memory that is not needed for the unread bytes.
+// shrink frees all memory that the unread bytes do not need.
 func (in *inbound) shrink() {
 	if in.start == in.end {
 		in.release()
-	} else if n := in.end - in.start; bufferSize(n+1) < in.buf.size {
+	} else if n := in.end - in.start; sizeClass(n+1) < in.buf.class {
 		in.move(n + 1)
 	}
 }
@@ -100,18 +100,18 @@ func (in *inbound) release() {
 	in.start, in.end = 0, 0
 }
 
-// adapt chooses the size of the next buffer by what the last read, of n bytes, made of this one.
+// adapt chooses the size of the next buffer after a read of n bytes.
 func (in *inbound) adapt(n int) {
 	switch {
-	case in.end == len(in.buf.data) && bufferBytes(in.size) < maxReadBuffer:
-		in.size = max(in.size, min(in.buf.size+1, bufferSize(maxReadBuffer)))
-		in.calm = 0
+	case in.end == len(in.buf.data) && classBytes(in.class) < maxReadBuffer:
+		in.class = max(in.class, min(in.buf.class+1, sizeClass(maxReadBuffer)))
+		in.smallReads = 0
 	case n > len(in.buf.data)/4:
-		in.calm = 0
+		in.smallReads = 0
 	default:
-		if in.calm++; in.calm >= calmReads {
-			in.size = max(in.size-1, 0)
-			in.calm = 0
+		if in.smallReads++; in.smallReads >= maxSmallReads {
+			in.class = max(in.class-1, 0)
+			in.smallReads = 0
 		}
 	}
 }

@@ -10,115 +10,114 @@ import (
 )
 
 const (
-	// smallWrite is the number of bytes up to which waiting bytes are gathered in one chunk.
+	// smallWrite is the size up to which queued writes are merged into one chunk.
 	smallWrite = 4 << 10
-	// maxCombined is the number of times that a reader writes what others have queued meanwhile,
-	// before it hands the rest to a goroutine and goes on with its own connection.
+	// maxCombined limits the rounds in which a reader writes bytes that other senders have queued. Then it
+	// leaves the rest to a new goroutine and returns to its own connection.
 	maxCombined = 4
-	// maxDrainWrite is the number of bytes that one write with a deadline covers.
+	// maxDrainWrite is the number of bytes that one write deadline covers.
 	maxDrainWrite = 1 << 20
 )
 
-// outbound is what waits to be written to one connection. At any time at most one goroutine writes
-// to the socket: the one that set writing. Whoever comes meanwhile queues its bytes and leaves.
-// While nobody is writing, the queue is empty.
+// outbound is the write queue of a connection. Only the goroutine that set writing, the writer, writes to the
+// socket. Other senders queue their bytes and return. Without a writer the queue is empty, except during
+// Detach.
 type outbound struct {
-	mu       sync.Mutex // guards everything below; a leaf, never held while taking another lock
-	queue    []piece
-	size     int // bytes in queue
+	mu sync.Mutex // guards everything below; a leaf, never held while taking another lock
+	queue
 	writing  bool
 	blocking bool          // drain is the writer and has set a write deadline
 	stopping bool          // the writer stops early and leaves the queue to Detach
-	closed   bool          // nothing is accepted any more, what waits is still written
-	cut      bool          // what waits is not even written
-	drained  chan struct{} // closed when nothing waits any more; nil unless flush waits for it
+	closed   bool          // new bytes are refused; the queue is still written
+	cut      bool          // the queue is dropped too
+	drained  chan struct{} // closed when the writer finishes; nil unless lockWhenIdle waits
 
-	from uint64 // the connection that sent something last
-	at   int64  // when messages were sent last, in Unix nanoseconds
+	lastSender uint64 // ID of the last sender
+	lastSent   int64  // time of the last message, in Unix nanoseconds
 
 	msgs, bytes uint64 // messages sent and their payload bytes, for statistics
 }
 
-// Send writes the bytes of s to the connection, or queues them if somebody else is writing or the
-// socket is full. It never blocks, and returns the number of bytes that wait.
-func (c *Conn) Send(s *Buffer) (waiting int) {
+// Send writes b to the connection, or queues it if another goroutine is writing or the socket is full. It
+// never blocks, and returns the backlog in bytes.
+func (c *Conn) Send(b *Buffer) (backlog int) {
 	if c.sink != nil {
-		return c.sendToSink(s)
+		return c.sendToSink(b)
 	}
 	o := &c.out
-	b := s.Data
-	if !c.accept(s) {
+	data := b.Data
+	if !c.accept(b) {
 		return 0
 	}
 	if o.writing {
-		return c.enqueue(s, false)
+		return c.enqueue(b, false)
 	}
 	o.writing = true
 	o.mu.Unlock()
 
-	n, err := c.sock.tryWrite(b)
+	n, err := c.sock.tryWrite(data)
 	if err != nil {
 		c.Cut(&Ending{Reason: ReasonWriteError, Err: err})
 		return 0
 	}
 
 	o.mu.Lock()
-	if n == len(b) && !c.sock.behind() {
+	if n == len(data) && !c.sock.hasUnsent() {
 		c.combine()
 		return 0
 	}
-	if n < len(b) && !o.cut {
-		o.push(&c.engine.budget, c.keep(s, n, false), true)
+	if n < len(data) && !o.cut {
+		o.push(&c.engine.budget, c.keep(b, n, false), true)
 	}
-	waiting = o.size
+	backlog = o.size
 	c.startDrain()
-	c.checkPending(waiting)
-	return waiting
+	c.checkPending(backlog)
+	return backlog
 }
 
-// offer is send for a caller that writes later: it queues the bytes, which go to many or not, and
-// reports whether the caller has to write the queue, by combine.
-func (c *Conn) offer(s *Buffer, many bool) (waiting int, mine bool) {
+// sendLater queues b without writing. If isWriter is true, the caller must call writeQueued. shared says that
+// many connections receive b.
+func (c *Conn) sendLater(b *Buffer, shared bool) (backlog int, isWriter bool) {
 	o := &c.out
-	if !c.accept(s) {
+	if !c.accept(b) {
 		return 0, false
 	}
-	mine = !o.writing
+	isWriter = !o.writing
 	o.writing = true
-	return c.enqueue(s, many), mine
+	return c.enqueue(b, shared), isWriter
 }
 
-// accept counts s as sent and takes the lock, unless there is nothing to send or it is refused.
-func (c *Conn) accept(s *Buffer) bool {
-	if len(s.Data) == 0 {
+// accept counts b as sent and returns true with the lock held. It returns false, without the lock, if b is
+// empty or refused.
+func (c *Conn) accept(b *Buffer) bool {
+	if len(b.Data) == 0 {
 		return false
 	}
 	if c.engine.Tracing() {
-		c.owner.Sending(s.Data)
+		c.owner.Sending(b.Data)
 	}
 	o := &c.out
 	o.mu.Lock()
-	if o.closed || c.drops(s) {
+	if o.closed || c.shouldDrop(b) {
 		o.mu.Unlock()
 		return false
 	}
-	o.at = max(o.at, s.at)
-	o.msgs += s.msgs
-	o.bytes += s.bytes
+	o.lastSent = max(o.lastSent, b.at)
+	o.msgs += b.msgs
+	o.bytes += b.bytes
 	return true
 }
 
-// SendLine is send for a few bytes that belong to no message.
+// SendLine is Send for protocol lines that are not messages.
 func (c *Conn) SendLine(b []byte) {
-	c.Send(&Buffer{Data: b, lines: true})
+	c.Send(&Buffer{Data: b, hasLines: true})
 }
 
-// enqueue adds s, which goes to many or not, to the queue, releases the lock, and returns the number
-// of bytes that wait.
-func (c *Conn) enqueue(s *Buffer, many bool) int {
+// enqueue queues b, releases the lock and returns the backlog. shared says that many connections receive b.
+func (c *Conn) enqueue(b *Buffer, shared bool) int {
 	o := &c.out
-	if !o.gather(&c.engine.budget, s.Data) {
-		o.push(&c.engine.budget, c.keep(s, 0, many), false)
+	if !o.merge(&c.engine.budget, b.Data) {
+		o.push(&c.engine.budget, c.keep(b, 0, shared), false)
 	}
 	size := o.size
 	o.mu.Unlock()
@@ -126,106 +125,24 @@ func (c *Conn) enqueue(s *Buffer, many bool) int {
 	return size
 }
 
-// drops reports whether messages are dropped rather than queued, because publishers are not to be
-// paused for this connection. The caller holds the lock.
-func (c *Conn) drops(s *Buffer) bool {
-	l := c.limits.Load()
-	if l.DropAbove > 0 {
-		return c.out.size > l.DropAbove
-	}
-	return l.NoStall && !s.lines && c.isCongested(c.out.size)
-}
-
-// waiting returns the number of bytes that wait.
-func (o *outbound) waiting() int {
+// backlog returns the number of queued bytes.
+func (o *outbound) backlog() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.size
 }
 
-// checkPending cuts the connection as a slow consumer if its backlog is too large. It cuts others if all
-// backlogs together exceed the budget.
-func (c *Conn) checkPending(size int) {
-	l := c.limits.Load()
-	if l.DropAbove > 0 {
-		return
-	}
-	switch exceeded := c.engine.budget.exceeded(size); {
-	case size > l.MaxPending && (exceeded || !l.Patient):
-		c.cutSlow(ReasonSlowPending, size, fmt.Errorf("%d bytes waiting", size))
-	case exceeded && !l.Patient:
-		c.engine.relieve(c, size)
-	}
+// writeQueued writes the queue after sendLater has made the caller the writer.
+func (c *Conn) writeQueued() {
+	c.out.mu.Lock()
+	c.combine()
 }
 
-// gather appends a few bytes to the last piece of the queue, if there is room behind it.
-func (o *outbound) gather(budget *pendingBudget, b []byte) bool {
-	if len(b) > smallWrite || len(o.queue) == 0 {
-		return false
-	}
-	last := &o.queue[len(o.queue)-1]
-	if cap(last.data)-len(last.data) < len(b) {
-		return false
-	}
-	last.data = append(last.data, b...)
-	o.resize(budget, len(b))
-	return true
-}
-
-// keep copies s so that what follows the first bytes outlives the batch. A large copy, or one that
-// many need, is made once for all connections that get the same bytes.
-func (c *Conn) keep(s *Buffer, from int, many bool) piece {
-	if len(s.Data) <= smallWrite && !many || s.Private {
-		// The chunk is this connection's own, so later bytes may be gathered behind these.
-		rest := s.Data[from:]
-		k := c.newChunk(len(rest))
-		return piece{k.buf.data[:copy(k.buf.data, rest)], k}
-	}
-	if s.kept == nil {
-		s.kept = c.newChunk(len(s.Data))
-		copy(s.kept.buf.data, s.Data)
-	}
-	s.kept.refs.Add(1)
-	return piece{s.kept.buf.data[from:len(s.Data):len(s.Data)], s.kept}
-}
-
-func (o *outbound) resize(budget *pendingBudget, by int) {
-	budget.resized(o.size, o.size+by)
-	o.size += by
-}
-
-// push adds p to the queue, at the front if it is the rest of an unfinished write.
-func (o *outbound) push(budget *pendingBudget, p piece, front bool) {
-	o.resize(budget, len(p.data))
-	o.queue = append(o.queue, p)
-	if front {
-		copy(o.queue[1:], o.queue)
-		o.queue[0] = p
-	}
-}
-
-// take removes pieces of up to n bytes together from the front of the queue, at least one.
-func (o *outbound) take(budget *pendingBudget, n int) (taken []piece) {
-	size, i := 0, 0
-	for i < len(o.queue) && (i == 0 || size+len(o.queue[i].data) <= n) {
-		size += len(o.queue[i].data)
-		i++
-	}
-	taken = o.queue[:i:i]
-	o.queue = o.queue[i:]
-	if len(o.queue) == 0 {
-		o.queue = nil
-	}
-	o.resize(budget, -size)
-	return taken
-}
-
-// combine writes what others have queued while this goroutine was writing, and releases the lock
-// that the caller holds. It stops after a few rounds: the connections that keep this one busy must
-// not keep the reader from its own.
+// combine writes the bytes that other senders have queued, and releases the lock that the caller holds. It
+// stops after a few rounds, so that busy senders cannot keep a reader from its own connection.
 func (c *Conn) combine() {
 	o := &c.out
-	for round := 0; len(o.queue) > 0; round++ {
+	for round := 0; len(o.pieces) > 0; round++ {
 		if round == maxCombined {
 			c.startDrain()
 			return
@@ -234,7 +151,7 @@ func (c *Conn) combine() {
 		o.mu.Unlock()
 		for i, p := range pieces {
 			n, err := c.sock.tryWrite(p.data)
-			if err == nil && n == len(p.data) && !c.sock.behind() {
+			if err == nil && n == len(p.data) && !c.sock.hasUnsent() {
 				p.chunk.release()
 				continue
 			}
@@ -245,7 +162,7 @@ func (c *Conn) combine() {
 			}
 			pieces[i].data = p.data[n:]
 			o.mu.Lock()
-			o.unread(&c.engine.budget, pieces[i:])
+			o.requeue(&c.engine.budget, pieces[i:])
 			c.startDrain()
 			return
 		}
@@ -256,8 +173,8 @@ func (c *Conn) combine() {
 	o.mu.Unlock()
 }
 
-// unread puts pieces that could not be written back to the front of the queue.
-func (o *outbound) unread(budget *pendingBudget, pieces []piece) {
+// requeue returns unwritten pieces to the front of the queue.
+func (o *outbound) requeue(budget *pendingBudget, pieces []piece) {
 	if o.cut {
 		releaseAll(pieces)
 		return
@@ -265,25 +182,25 @@ func (o *outbound) unread(budget *pendingBudget, pieces []piece) {
 	for _, p := range pieces {
 		o.resize(budget, len(p.data))
 	}
-	o.queue = append(append([]piece(nil), pieces...), o.queue...)
+	o.pieces = append(append([]piece(nil), pieces...), o.pieces...)
 }
 
-// startDrain starts the goroutine that writes the queue, and releases the lock that the caller
-// holds. The caller has set writing and leaves it to that goroutine.
+// startDrain releases the lock that the caller holds, and passes the caller's role as writer to a new
+// goroutine.
 func (c *Conn) startDrain() {
 	c.out.mu.Unlock()
 	c.engine.Goroutines.Go(c.drain)
 }
 
-// drain writes the queue until it is empty. It is the only place that waits for a slow receiver.
+// drain writes the queue until it is empty or Detach stops it. No other function blocks on a full socket.
 func (c *Conn) drain() {
 	o := &c.out
 	budget := &c.engine.budget
 	for {
 		o.mu.Lock()
-		if (len(o.queue) == 0 || o.stopping) && !c.sock.behind() {
-			if c.sock.canPoll || c.sock.frames != nil {
-				// A deadline that passes later would spoil the next direct write.
+		if (len(o.pieces) == 0 || o.stopping) && !c.sock.hasUnsent() {
+			if c.sock.canPoll || c.sock.ws != nil {
+				// A stale deadline would fail a later direct write.
 				c.sock.nc.SetWriteDeadline(time.Time{})
 			}
 			o.writing, o.blocking = false, false
@@ -307,7 +224,7 @@ func (c *Conn) drain() {
 		releaseAll(pieces)
 		if err != nil {
 			if isTimeout(err) {
-				c.cutSlow(ReasonSlowWrite, total+o.waiting(), fmt.Errorf("%d bytes not written within %v", min(total, maxDrainWrite), c.writeDeadline()))
+				c.cutSlow(ReasonSlowWrite, total+o.backlog(), fmt.Errorf("%d bytes not written within %v", min(total, maxDrainWrite), c.writeDeadline()))
 			} else {
 				c.Cut(&Ending{Reason: ReasonWriteError, Err: err})
 			}
@@ -316,8 +233,8 @@ func (c *Conn) drain() {
 	}
 }
 
-// writeInSteps writes pieces of so many bytes together. A single one that is larger than a write with a deadline covers is
-// written in parts, so that a slow path has time for it.
+// writeInSteps writes pieces, which hold total bytes. It splits a piece larger than maxDrainWrite and renews
+// the deadline for each part, so that a slow link has enough time. written is counted as in socket.write.
 func (c *Conn) writeInSteps(pieces net.Buffers, total int) (written int, err error) {
 	for c.renewWriteDeadline() {
 		if len(pieces) > 1 || total <= maxDrainWrite {
@@ -334,7 +251,7 @@ func (c *Conn) writeInSteps(pieces net.Buffers, total int) (written int, err err
 	return written, os.ErrDeadlineExceeded
 }
 
-// signalDrained tells flush that nothing is waiting any more.
+// signalDrained wakes lockWhenIdle.
 func (o *outbound) signalDrained() {
 	if o.drained != nil {
 		close(o.drained)
@@ -342,23 +259,22 @@ func (o *outbound) signalDrained() {
 	}
 }
 
-// flush refuses further bytes and waits until those that wait are written, but no longer than
-// timeout. It reports whether they were.
+// flush refuses further bytes, and reports whether the writer finished within timeout.
 func (c *Conn) flush(timeout time.Duration) bool {
 	o := &c.out
 	o.mu.Lock()
 	o.closed = true
 	o.mu.Unlock()
-	if !c.settle(timeout) {
+	if !c.lockWhenIdle(timeout) {
 		return false
 	}
 	o.mu.Unlock()
 	return true
 }
 
-// settle waits until nothing waits to be written any more, but no longer than timeout. It reports
-// whether that was so, and holds the lock then. Only the reader may call it.
-func (c *Conn) settle(timeout time.Duration) bool {
+// lockWhenIdle waits until the writer has finished or the connection is cut, and returns true with the lock
+// held. After timeout it returns false without the lock. Only the reader may call it.
+func (c *Conn) lockWhenIdle(timeout time.Duration) bool {
 	o := &c.out
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
@@ -377,7 +293,17 @@ func (c *Conn) settle(timeout time.Duration) bool {
 	return true
 }
 
-// discard refuses further bytes and forgets those that wait.
+// setCodec installs k once the backlog is written. It reports false if that takes longer than flushTimeout.
+func (c *Conn) setCodec(k *codec) bool {
+	if !c.lockWhenIdle(flushTimeout) {
+		return false
+	}
+	defer c.out.mu.Unlock()
+	c.sock.codec = k
+	return true
+}
+
+// discard refuses further bytes and drops the queue.
 func (o *outbound) discard(budget *pendingBudget) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -386,27 +312,21 @@ func (o *outbound) discard(budget *pendingBudget) {
 	releaseAll(o.take(budget, o.size))
 }
 
-// isCongested reports whether a backlog of this size slows publishers down. Without that, the connection
-// would be cut before it had the time to read.
-func (c *Conn) isCongested(pending int) bool {
-	return pending > 0 && (pending > c.limits.Load().MaxPending/4*3 || c.engine.budget.short(pending))
-}
-
-// sendToSink passes s to the sink and returns the sink's backlog. The lock keeps two senders apart.
-func (c *Conn) sendToSink(s *Buffer) int {
-	if !c.accept(s) {
+// sendToSink passes b to the sink and returns the sink's backlog. The lock serializes the senders.
+func (c *Conn) sendToSink(b *Buffer) int {
+	if !c.accept(b) {
 		return 0
 	}
 	defer c.out.mu.Unlock()
-	c.sink.Take(s.Data)
+	c.sink.Take(b.Data)
 	return c.sink.Pending()
 }
 
-// describe fills in the part of a state that is about sending.
+// describe fills in the send statistics of s.
 func (o *outbound) describe(s *State) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	s.Pending, s.LastSent, s.OutMsgs, s.OutBytes = o.size, o.at, o.msgs, o.bytes
+	s.Pending, s.LastSent, s.OutMsgs, s.OutBytes = o.size, o.lastSent, o.msgs, o.bytes
 }
 
 // renewWriteDeadline sets the deadline of a blocking write. It reports false if stopWriter interrupts the write.
@@ -431,7 +351,7 @@ func (c *Conn) requeueIfStopping(pieces []piece, written int) bool {
 		n := min(written, len(p.data))
 		pieces[i].data, written = p.data[n:], written-n
 	}
-	o.unread(&c.engine.budget, pieces)
+	o.requeue(&c.engine.budget, pieces)
 	return true
 }
 
@@ -444,7 +364,7 @@ func (c *Conn) stopWriter() (unsent []byte, err error) {
 		c.sock.nc.SetWriteDeadline(time.Unix(1, 0))
 	}
 	o.mu.Unlock()
-	if timeout := c.writeDeadline(); !c.settle(timeout) {
+	if timeout := c.writeDeadline(); !c.lockWhenIdle(timeout) {
 		return nil, fmt.Errorf("transport: cannot detach: a write did not finish within %v", timeout)
 	}
 	defer o.mu.Unlock()
@@ -453,7 +373,7 @@ func (c *Conn) stopWriter() (unsent []byte, err error) {
 	}
 	c.detached.Store(true)
 	unsent = slices.Grow(unsent, o.size)
-	for _, p := range o.queue {
+	for _, p := range o.pieces {
 		unsent = append(unsent, p.data...)
 	}
 	return unsent, nil
@@ -463,7 +383,7 @@ func (c *Conn) stopWriter() (unsent []byte, err error) {
 func (c *Conn) resumeWriter(s *State) {
 	o := &c.out
 	o.mu.Lock()
-	o.at, o.msgs, o.bytes = s.LastSent, s.OutMsgs, s.OutBytes
+	o.lastSent, o.msgs, o.bytes = s.LastSent, s.OutMsgs, s.OutBytes
 	for part := range slices.Chunk(s.Unsent, maxDrainWrite) {
 		o.push(&c.engine.budget, c.keep(&Buffer{Data: part, Private: true}, 0, false), false)
 	}
@@ -479,4 +399,13 @@ func (c *Conn) writeStatus() (cut, compressed bool) {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
 	return c.out.cut, c.sock.codec != nil
+}
+
+// recordSender records a send, and reports whether a different connection sent within gatherTime.
+func (o *outbound) recordSender(from uint64, now int64) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	shared := o.lastSender != from && now-o.lastSent < int64(gatherTime)
+	o.lastSender, o.lastSent = from, now
+	return shared
 }

@@ -3,53 +3,61 @@ package transport
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
+	"sync"
 )
 
-// slowClient is a client for which something waits.
+// shedder is the state of [Engine.shed].
+type shedder struct {
+	mu      sync.Mutex               // lets one goroutine at a time choose slow consumers; taken before outbound.mu
+	clients iter.Seq2[*Conn, string] // the candidates, each with its account name
+}
+
+// slowClient is a client with a backlog.
 type slowClient struct {
 	conn  *Conn
 	bytes int
 }
 
-// relieve cuts slow consumers because the pending budget is used up: in the account for which most waits, those for
-// which most waits. So the clients of one account cannot have those of others closed. c, for which so many bytes
-// wait, is one of those with the most of all.
-func (e *Engine) relieve(c *Conn, size int) {
-	if !e.relieving.TryLock() {
-		if !e.budget.overdrawn() {
-			return // somebody else does it
+// shed cuts slow consumers when the pending budget is used up. It picks the account with the largest total
+// backlog, and cuts its largest backlogs first. So one account cannot cause the clients of another to be cut.
+// c is the connection that triggered the call, and size is its backlog.
+func (e *Engine) shed(c *Conn, size int) {
+	if !e.shedder.mu.TryLock() {
+		if !e.budget.isOverdrawn() {
+			return // another goroutine is shedding
 		}
-		e.relieving.Lock() // publishers that are faster than that have to wait for it
+		e.shedder.mu.Lock() // publishers that outpace the shedding wait for it
 	}
-	defer e.relieving.Unlock()
+	defer e.shedder.mu.Unlock()
 	if e.budget.bytes.Load() <= e.budget.limit.Load() {
-		return // somebody else has done it
+		return // another goroutine has freed enough
 	}
 	accounts, sums := make(map[string][]slowClient), make(map[string]int)
 	worst := ""
-	for other, home := range e.clients {
-		w := slowClient{other, other.out.waiting()}
+	for other, account := range e.shedder.clients {
+		w := slowClient{other, other.out.backlog()}
 		if other == c {
-			w.bytes = size // some of it may be on its way by now
+			w.bytes = size // the writer may have taken part of it by now
 		}
 		if w.bytes == 0 {
 			continue
 		}
-		accounts[home] = append(accounts[home], w)
-		sums[home] += w.bytes
-		if sums[home] > sums[worst] {
-			worst = home
+		accounts[account] = append(accounts[account], w)
+		sums[account] += w.bytes
+		if sums[account] > sums[worst] {
+			worst = account
 		}
 	}
-	// Looking at all clients takes a while if there are many, so it has to be worth that.
+	// Scanning many clients is slow, so each scan frees a worthwhile amount.
 	wanted := int(e.budget.limit.Load() / 64)
 	list := accounts[worst]
 	slices.SortFunc(list, func(a, b slowClient) int { return cmp.Compare(b.bytes, a.bytes) })
 	for freed := 0; len(list) > 0 && freed <= wanted; list = list[1:] {
 		w := list[0]
-		w.conn.forgetSlow(ReasonSlowPending, w.bytes, fmt.Errorf("%d bytes waiting, and most of all for account %q", w.bytes, worst))
-		// While a busy machine takes its time to close one, publishers would fill the memory.
+		w.conn.abortSlow(ReasonSlowPending, w.bytes, fmt.Errorf("%d bytes waiting, and account %q has the largest backlog", w.bytes, worst))
+		// Closing can be slow on a busy machine, and publishers would fill the memory meanwhile.
 		e.Goroutines.Go(w.conn.closeSocket)
 		freed += w.bytes
 	}

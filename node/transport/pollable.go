@@ -18,7 +18,7 @@ func (s *socket) readPollable(p pollable, into func() []byte, idle func()) (int,
 		if n, err := p.TryRead(into()); n > 0 || err != nil {
 			return n, err
 		}
-		if s.hasty {
+		if s.nonblocking {
 			return 0, os.ErrDeadlineExceeded
 		}
 		idle()

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// rearm makes a reader whose wait was ended wait again, unless the connection is to end.
+// rearm clears the read deadline, and reports whether the reader should continue.
 func (c *Conn) rearm() bool {
 	c.sock.nc.SetReadDeadline(time.Time{})
-	return c.ending.Load() == nil // end sets the reason before the deadline
+	return c.ending.Load() == nil // End stores the ending before it sets the deadline
 }
 
-// Await waits until more has been received, but no longer than d.
+// Await reads more input, waiting at most d. A timeout is not an error.
 func (c *Conn) Await(d time.Duration) error {
 	c.sock.nc.SetReadDeadline(time.Now().Add(d))
 	if e := c.ending.Load(); e != nil {
@@ -27,36 +27,35 @@ func (c *Conn) Await(d time.Duration) error {
 	return nil
 }
 
-// CheckSilence is called by the alarm of a connection whose other side has not answered its PINGs. That may be
-// because this node has not yet read the answers, so the reader looks whether there is anything before
-// the connection ends. Some streams cannot be looked at: they have another interval to show something.
+// CheckSilence leads to a call of [Owner.Silent] if the peer has sent nothing for interval. An alarm calls it
+// when PINGs go unanswered. The answers may still be in the socket, so the reader polls it first. WebSocket
+// and compressed streams cannot be polled; they get one more interval instead.
 func (c *Conn) CheckSilence(now time.Time, interval time.Duration) {
-	heard, at := c.heard.Load(), now.UnixNano()
-	if at-heard < int64(interval) {
+	lastInput, at := c.lastInput.Load(), now.UnixNano()
+	if at-lastInput < int64(interval) {
 		return
 	}
-	before := c.doubted.Swap(at)
+	before := c.silentSince.Swap(at)
 	switch {
 	case c.ending.Load() != nil:
-	case c.sock.codec == nil && c.sock.frames == nil:
+	case c.sock.codec == nil && c.sock.ws == nil:
 		c.Wake()
-	case before > heard:
+	case before > lastInput:
 		c.owner.Silent()
 	}
 }
 
-// lookForInput has the reader, which was woken, look whether anything has come if there is doubt about that. It
-// reports whether there is something to carry out.
-func (c *Conn) lookForInput() (came bool, err error) {
-	since := c.doubted.Swap(0)
+// lookForInput runs a pending silence check in the woken reader. It reports whether new bytes were read.
+func (c *Conn) lookForInput() (hasInput bool, err error) {
+	since := c.silentSince.Swap(0)
 	if since == 0 {
 		return false, nil
 	}
-	_, err = c.hear()
+	_, err = c.readBriefly()
 	if err != nil && !isTimeout(err) {
 		return false, err
 	}
-	if err != nil && c.heard.Load() < since {
+	if err != nil && c.lastInput.Load() < since {
 		c.owner.Silent()
 	}
 	if !c.rearm() {
@@ -65,42 +64,42 @@ func (c *Conn) lookForInput() (came bool, err error) {
 	return err == nil, nil
 }
 
-// hear waits for more from the other side, but not for long, and returns how long: nothing if it is there
-// already.
-func (c *Conn) hear() (waited time.Duration, err error) {
-	if err := c.look(); !isTimeout(err) {
+// readBriefly reads more input, waiting at most lingerTime. It returns the time waited, which is 0 if input
+// was ready.
+func (c *Conn) readBriefly() (waited time.Duration, err error) {
+	if err := c.poll(); !isTimeout(err) {
 		return 0, err
 	}
 	began := time.Now()
 	c.sock.nc.SetReadDeadline(began.Add(lingerTime))
 	err = c.in.fill()
-	waited = min(time.Since(began), lingerTime) // a reader whose turn comes late has not waited for the other side
+	waited = min(time.Since(began), lingerTime) // scheduling delay does not count against the peer
 	if isTimeout(err) {
-		err = c.look() // on a busy machine the time can be up before the socket was looked at
+		err = c.poll() // on a busy machine the deadline can pass before the first read
 	}
 	return waited, err
 }
 
-// look reads what has come, without waiting. Of a stream that can only wait it says that nothing has.
-func (c *Conn) look() error {
-	if !c.sock.wait(false) {
+// poll reads without waiting. It returns a timeout if there is no input or the stream cannot be polled.
+func (c *Conn) poll() error {
+	if !c.sock.setBlocking(false) {
 		return os.ErrDeadlineExceeded
 	}
 	c.sock.nc.SetReadDeadline(time.Time{})
 	err := c.in.fill()
-	c.sock.wait(true)
+	c.sock.setBlocking(true)
 	return err
 }
 
-// ErrWoken is returned by [Conn.Fill] when [Conn.Wake] interrupts the wait and no bytes have come.
+// ErrWoken is returned by [Conn.Fill] when [Conn.Wake] interrupts the wait and there is no new input.
 var ErrWoken = errors.New("transport: the reader was woken")
 
-// Fill waits for bytes and appends them to the unread ones. want is the size of the operation that the unread
-// bytes begin, or 0 if that is unknown: a large one first waits for memory.
+// Fill waits for input and appends it to the unread bytes. want is the full size of the incomplete operation,
+// or 0 if that is unknown. For a large operation, Fill first waits for memory.
 func (c *Conn) Fill(want int) error {
 	var err error
-	if len(c.in.unread()) >= largeArrival && !c.hasRoom && !c.limits.Load().Patient {
-		err = c.makeRoom(want)
+	if len(c.in.unread()) >= largeMessage && !c.hasReservation && !c.limits.Load().Patient {
+		err = c.reserveMemory(want)
 	}
 	if err == nil {
 		err = c.in.fill()
@@ -108,7 +107,7 @@ func (c *Conn) Fill(want int) error {
 	if err == nil || !isTimeout(err) || !c.rearm() {
 		return err
 	}
-	if came, err := c.lookForInput(); came || err != nil {
+	if hasInput, err := c.lookForInput(); hasInput || err != nil {
 		return err
 	}
 	return ErrWoken

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// TestHear has what has come already cost a client nothing of the time for which it is heard when its node stops.
-func TestHear(t *testing.T) { onEachNetwork(t, testHear) }
+// TestReadBriefly checks that input that is already there does not count as waiting time.
+func TestReadBriefly(t *testing.T) { onEachNetwork(t, testReadBriefly) }
 
-func testHear(t *testing.T, pair pairFunc) {
+func testReadBriefly(t *testing.T, pair pairFunc) {
 	for _, secure := range []bool{false, true} {
 		ours, theirs := pair(t)
 		c := open(t, ours)
@@ -23,7 +23,7 @@ func testHear(t *testing.T, pair pairFunc) {
 			text     string
 			min, max time.Duration
 		}{{"PING\r\n", 0, lingerTime / 2}, {"", lingerTime, lingerTime}} {
-			waited, err := c.hear()
+			waited, err := c.readBriefly()
 			got := string(c.in.unread())
 			if waited < want.min || waited > want.max || got != want.text || isTimeout(err) != (got == "") {
 				t.Errorf("waited %v for %q (%v), want %v", waited, got, err, want)
@@ -31,4 +31,24 @@ func testHear(t *testing.T, pair pairFunc) {
 			c.in.release()
 		}
 	}
+}
+
+// TestCheckSilence checks that a peer counts as silent only if the socket is empty too.
+func TestCheckSilence(t *testing.T) {
+	onEachNetwork(t, func(t *testing.T, pair pairFunc) {
+		ours, theirs := pair(t)
+		c, owner := new(Conn), new(countingOwner)
+		c.Open(newEngine(t, Options{}), ours, 1, owner, newLimits(Limits{}))
+		_, err := io.WriteString(theirs, "PONG\r\n")
+		check(t, err)
+		for silent, want := range []error{nil, ErrWoken} {
+			c.CheckSilence(time.Now(), time.Second)
+			if err := c.Fill(0); err != want || int(owner.silent.Load()) != silent {
+				t.Errorf("got %v and %d calls of Silent, want %v and %d", err, owner.silent.Load(), want, silent)
+			}
+		}
+		if owner.idle.Load() == 0 {
+			t.Error("the reader waited without calling Idle")
+		}
+	})
 }

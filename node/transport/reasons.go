@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// Reason says why a connection ended. The texts are those that monitoring tools of NATS know.
+// Reason says why a connection ended. NATS monitoring tools know these texts.
 type Reason string
 
+// The reasons for which a connection ends.
 const (
 	ReasonClientClosed          Reason = "Client Closed"
 	ReasonAuthTimeout           Reason = "Authentication Timeout"
@@ -41,14 +42,14 @@ const (
 	ReasonMissingHeaders        Reason = "No Responders Requires Headers"
 )
 
-// Ending is how a connection ends: the reason, and the text that the other side is told, if any.
+// Ending describes how a connection ends: the reason, and an optional error text for the peer.
 type Ending struct {
 	Reason Reason
 	Text   string
-	Err    error         // what happened, for the log
-	Delay  time.Duration // for how long the other side waits for the text
+	Err    error         // the cause, for the log
+	Delay  time.Duration // delay before Text is sent
 
-	Pending int // bytes that a slow consumer had not taken
+	Pending int // backlog of a slow consumer, in bytes
 }
 
 func (e *Ending) Error() string {

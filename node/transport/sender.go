@@ -12,12 +12,12 @@ type Sender struct {
 	wide      wideFlush
 	gathering gathering
 	slowest   *Conn // the receiver with the largest backlog in this batch
-	backlog   int   // of slowest, in bytes
+	backlog   int   // backlog of slowest, in bytes
 }
 
-// Stamp records the time of the batch in Unix nanoseconds. It counts as a sign of life of From.
+// Stamp records the time of the batch in Unix nanoseconds, which is also the time of From's last input.
 func (s *Sender) Stamp(now int64) {
-	s.From.heard.Store(now)
+	s.From.lastInput.Store(now)
 	s.gathering.now = now
 }
 
@@ -37,7 +37,7 @@ func (s *Sender) Send(c *Conn, b *Buffer) {
 		backlog = c.sendToSink(b)
 	case s.isWide:
 		backlog = s.wide.add(c, b)
-	case s.gathering.wants(c, s.From.ID, b):
+	case s.gathering.admit(c, s.From.ID, b):
 		backlog = s.gathering.add(c, b)
 	default:
 		backlog = c.Send(b)
@@ -59,9 +59,9 @@ func (s *Sender) Flush() {
 // before it is cut. consumed is the number of bytes parsed, and relayed the number sent to patient receivers.
 func (s *Sender) Finish(consumed, relayed int) {
 	from := s.From
-	if from.hasRoom && consumed > 0 { // the large message has arrived
+	if from.hasReservation && consumed > 0 { // the large message has arrived
 		from.in.shrink()
-		from.leaveRoom()
+		from.releaseReservation()
 	}
 	if s.slowest != nil {
 		s.stall(consumed, relayed)
@@ -77,14 +77,14 @@ func (s *Sender) stall(consumed, relayed int) {
 		bytesPerStep = 6 << 10
 	)
 	from, to := s.From, s.slowest
-	// Holding up a route would slow down all its clients for the sake of one receiver.
+	// Pausing a route would slow down all its clients because of one receiver.
 	if !to.isCongested(s.backlog) || to.limits.Load().NoStall || from.limits.Load().Patient {
 		return
 	}
 	from.stalls.Add(1)
 	from.in.shrink()
 	if to.limits.Load().Patient {
-		consumed = max(consumed, relayed) // the names of queue groups can make it many more
+		consumed = max(consumed, relayed) // queue group names can make the output much larger than the input
 	}
 	for ; consumed > 0 && to.isCongested(to.pending()); consumed -= bytesPerStep {
 		time.Sleep(step)

@@ -9,11 +9,11 @@ import (
 
 // Sink receives the bytes of a connection within the process, without a copy and without a goroutine.
 type Sink interface {
-	// Take receives whole operations: all that one sender has for the sink in one batch. It runs in the
-	// sender's goroutine, one call at a time. It must copy what it keeps, and must neither wait nor send.
+	// Take receives all operations of one sender's batch, each of them complete. It runs in the sender's
+	// goroutine, one call at a time. It must not retain b, block or send.
 	Take(b []byte)
-	// Pending returns how many of the bytes taken are not dealt with yet. Publishers are slowed down by it as
-	// by the backlog of a socket. Any goroutine may call it.
+	// Pending returns the number of bytes taken and not yet processed. It slows down publishers like the
+	// backlog of a socket. Any goroutine may call it.
 	Pending() int
 }
 

@@ -8,38 +8,38 @@ import (
 	"time"
 )
 
-// socket is the byte stream under a connection. A kernel socket is read and written without
-// blocking, through the guard of [syscall.RawConn], so that a closed and reused descriptor can
-// never get another connection's bytes. Any other stream can only block.
+// socket is the byte stream under a connection. A kernel socket is read and written without blocking through
+// [syscall.RawConn], which ensures that a closed and reused descriptor never gets another connection's bytes.
+// Other streams block, unless they are pollable.
 type socket struct {
 	nc    net.Conn
-	raw   syscall.RawConn // nil if the stream can only block
-	tls   *secured        // nil if nothing is encrypted
-	codec *codec          // nil if nothing is compressed
+	raw   syscall.RawConn // nil without a kernel socket
+	tls   *tlsStream      // nil without TLS
+	codec *codec          // nil without compression
 
-	frames *frames // nil if it is no WebSocket connection
+	ws *wsStream // nil without WebSocket
 
-	// Arguments and results of the callbacks, which are made once so that an operation does not
-	// allocate. Reads belong to the reading goroutine, writes to whoever has outbound.writing.
-	readFrom  func(fd uintptr) bool
-	readInto  func() []byte
-	wouldWait func()
-	nread     int
-	readErr   error
-	streak    int  // reads since the last wait
-	hasty     bool // reads do not wait
-	canPoll   bool // nc is a kernel socket or pollable; never changes
-	writeTo   func(fd uintptr) bool
-	unwritten []byte
-	writeErr  error
+	// The RawConn callbacks, with their arguments and results. They are created once, to avoid allocations.
+	// The reader owns the read fields, and the goroutine that set outbound.writing owns the write fields.
+	readFrom    func(fd uintptr) bool
+	readInto    func() []byte
+	wouldWait   func()
+	nread       int
+	readErr     error
+	streak      int  // reads since the last wait
+	nonblocking bool // reads do not wait
+	canPoll     bool // nc is a kernel socket or pollable; never changes
+	writeTo     func(fd uintptr) bool
+	unwritten   []byte
+	writeErr    error
 }
 
 func (s *socket) init(nc net.Conn) {
-	if t, ok := nc.(*secured); ok { // from Detach
+	if t, ok := nc.(*tlsStream); ok { // from Detach
 		s.tls, nc = t, t.Conn
 	}
 	s.nc = nc
-	s.frames, _ = nc.(*frames)
+	s.ws, _ = nc.(*wsStream)
 	_, s.canPoll = nc.(pollable)
 	if sc, ok := nc.(syscall.Conn); ok {
 		if raw, err := sc.SyscallConn(); err == nil {
@@ -50,16 +50,16 @@ func (s *socket) init(nc net.Conn) {
 	}
 }
 
-// read reads at least one byte. It asks into for the buffer only when there may be bytes to read,
-// and calls idle before it waits. A stream that can only block asks at once.
+// read reads at least one byte. It calls into for a buffer only when there may be input, and calls idle
+// before it waits. A blocking stream takes the buffer at once.
 func (s *socket) read(into func() []byte, idle func()) (int, error) {
 	switch {
 	case s.codec != nil:
 		return s.codec.r.Read(into())
 	case s.tls != nil:
 		return s.tls.read(into, idle)
-	case s.frames != nil:
-		return s.frames.read(into, idle)
+	case s.ws != nil:
+		return s.ws.read(into, idle)
 	case s.raw == nil && s.canPoll:
 		return s.readPollable(s.nc.(pollable), into, idle)
 	case s.raw == nil:
@@ -77,7 +77,7 @@ func (s *socket) rawRead(fd uintptr) bool {
 	b := s.readInto()
 	read := sysRead
 	if s.streak >= busyStreak {
-		read = announcedRead
+		read = scheduledRead
 	}
 	for {
 		n, err := read(fd, b)
@@ -87,7 +87,7 @@ func (s *socket) rawRead(fd uintptr) bool {
 			s.streak++
 		case err == syscall.EINTR:
 			continue
-		case err == syscall.EAGAIN && s.hasty:
+		case err == syscall.EAGAIN && s.nonblocking:
 			s.readErr = os.ErrDeadlineExceeded
 		case err == syscall.EAGAIN:
 			s.streak = 0
@@ -102,38 +102,38 @@ func (s *socket) rawRead(fd uintptr) bool {
 	}
 }
 
-// wait has reads wait for bytes, or report [os.ErrDeadlineExceeded] if there are none. It reports whether
-// that is possible: some streams can only wait.
-func (s *socket) wait(yes bool) bool {
+// setBlocking sets whether a read without input waits or returns [os.ErrDeadlineExceeded]. It reports false
+// for a stream that can only block.
+func (s *socket) setBlocking(blocking bool) bool {
 	switch {
 	case s.codec != nil || !s.canPoll:
 		return false
 	case s.tls != nil:
-		return s.tls.wire.wait(yes)
+		return s.tls.sock.setBlocking(blocking)
 	}
-	s.hasty = !yes
+	s.nonblocking = !blocking
 	return true
 }
 
-// Unacknowledged returns how often something was sent again that the other side has not acknowledged, and how
-// long ago it has acknowledged something, 0 if nothing is known or overdue.
+// Unacknowledged returns the number of TCP retransmissions of unacknowledged data, and the time since the
+// peer's last acknowledgement. Both are 0 if they are unknown or no data is outstanding.
 func (c *Conn) Unacknowledged() (repeats int, silence time.Duration) {
 	if raw := c.sock.raw; raw != nil {
-		_ = raw.Control(func(fd uintptr) { repeats, silence = unacknowledged(fd) }) // an error says that it is closed
+		_ = raw.Control(func(fd uintptr) { repeats, silence = unacknowledged(fd) }) // fails only on a closed socket
 	}
 	return repeats, silence
 }
 
-// busyStreak is the number of reads without a wait in between from which on a reader announces them
-// to the scheduler. A process in which all goroutines are busy and none makes an announced call is
-// not looked at by the runtime's monitor, and then nobody serves the other connections.
+// busyStreak is the number of consecutive reads without a wait after which a reader notifies the scheduler of
+// its system calls. If all goroutines are busy and make only raw calls, the runtime's monitor stays asleep
+// and other connections starve.
 const busyStreak = 4
 
-// announcedRead is sysRead as the standard library does it.
-func announcedRead(fd uintptr, b []byte) (int, error) { return syscall.Read(int(fd), b) }
+// scheduledRead is sysRead, except that it notifies the scheduler.
+func scheduledRead(fd uintptr, b []byte) (int, error) { return syscall.Read(int(fd), b) }
 
-// tryWrite writes as much of b as the socket takes at once. It returns len(b) or fewer without an
-// error if the socket is full, and 0 for a stream that can only block.
+// tryWrite writes as much of b as the socket takes without blocking. A short write is not an error. It writes
+// nothing to a stream that can only block.
 func (s *socket) tryWrite(b []byte) (int, error) {
 	switch {
 	case !s.canPoll || s.codec != nil:
@@ -152,15 +152,16 @@ func (s *socket) tryWrite(b []byte) (int, error) {
 	return n, s.writeErr
 }
 
-// write writes all pieces, for which it may wait.
+// write writes all pieces and may block. It returns the number of bytes written, or 0 if the stream encodes
+// them.
 func (s *socket) write(pieces net.Buffers) (int, error) {
 	switch {
 	case s.codec != nil:
 		return 0, s.codec.write(pieces)
 	case s.tls != nil:
 		return 0, s.tls.write(pieces)
-	case s.frames != nil:
-		return 0, s.frames.write(pieces)
+	case s.ws != nil:
+		return 0, s.ws.write(pieces)
 	}
 	n, err := pieces.WriteTo(s.nc)
 	return int(n), err
@@ -169,10 +170,10 @@ func (s *socket) write(pieces net.Buffers) (int, error) {
 // isPlain reports whether bytes reach the socket unchanged, so that an interrupted write can be resumed.
 func (s *socket) isPlain() bool { return s.canPoll && s.tls == nil && s.codec == nil }
 
-// behind reports whether something that tryWrite has taken still has to be written, by write.
-func (s *socket) behind() bool { return s.tls != nil && s.codec == nil && s.tls.behind() }
+// hasUnsent reports whether tryWrite has buffered bytes that write still has to flush.
+func (s *socket) hasUnsent() bool { return s.tls != nil && s.codec == nil && s.tls.hasUnsent() }
 
-// stream returns the connection as one that can only block, with TLS if there is any.
+// stream returns the connection as a blocking stream, decrypted if it has TLS.
 func (s *socket) stream() net.Conn {
 	if s.tls != nil {
 		return s.tls

@@ -5,9 +5,9 @@ import (
 	"unsafe"
 )
 
-// sysRead and sysWrite are the system calls on a socket that never blocks. They do not tell the
-// scheduler, as [syscall.Read] and [syscall.Write] do: that a call which takes microseconds might
-// block keeps the runtime's monitor awake, which costs more than the call.
+// sysRead and sysWrite are raw system calls on a non-blocking socket. Unlike [syscall.Read] and
+// [syscall.Write], they do not notify the scheduler. That would keep the runtime's monitor awake, which costs
+// more than a call of a few microseconds.
 
 func sysRead(fd uintptr, b []byte) (int, error) {
 	n, _, errno := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))

@@ -12,20 +12,20 @@ import (
 	"time"
 )
 
-// StartsTLS reports whether a connection begins with the handshake of TLS. No protocol of this port has
-// that byte at its beginning.
+// StartsTLS reports whether b begins a TLS handshake. No other protocol on a node's ports starts with the
+// same byte.
 func StartsTLS(b []byte) bool { return len(b) > 0 && b[0] == 0x16 }
 
-// StartTLS encrypts the connection, of which some bytes may have been read already, from here on. It waits
-// for the handshake.
+// StartTLS runs a TLS handshake and encrypts the connection from then on. Unread bytes count as the start of
+// the handshake. side is [tls.Server] or [tls.Client].
 func (c *Conn) StartTLS(t *TLSOptions, config *tls.Config, side func(net.Conn, *tls.Config) *tls.Conn) error {
 	c.sock.nc.SetDeadline(time.Now().Add(t.HandshakeTimeout()))
-	if e := c.ending.Load(); e != nil { // end sets the reason before the deadline
+	if e := c.ending.Load(); e != nil { // End stores the ending before it sets the deadline
 		return e
 	}
-	s := newSecured(c.sock.nc, c.in.unread(), &c.engine.buffers, config, side)
+	s := newTLSStream(c.sock.nc, c.in.unread(), &c.engine.buffers, config, side)
 	c.in.release()
-	if err := t.shake(s); err != nil {
+	if err := t.handshake(s); err != nil {
 		return &Ending{Reason: ReasonTLSHandshake, Err: err}
 	}
 	c.sock.nc.SetDeadline(time.Time{})
@@ -38,8 +38,8 @@ func (c *Conn) StartTLS(t *TLSOptions, config *tls.Config, side func(net.Conn, *
 	return nil
 }
 
-// shake waits for the handshake of s, and says in plain words what is wrong if there is none.
-func (t *TLSOptions) shake(s *secured) error {
+// handshake runs the handshake of s, checks the pinned keys, and explains any failure.
+func (t *TLSOptions) handshake(s *tlsStream) error {
 	err := s.handshake()
 	var record tls.RecordHeaderError
 	switch {
@@ -59,8 +59,8 @@ func (t *TLSOptions) shake(s *secured) error {
 
 var errNotPinned = errors.New("the public key of the other side is not among the pinned ones")
 
-// CheckPin returns an error if the public key of the other side is not one of those that are wanted. It has what would have to
-// be among them.
+// CheckPin returns an error if keys are pinned and the peer's public key is not among them. The error
+// includes the hash that would admit the peer.
 func (t *TLSOptions) CheckPin(chain []*x509.Certificate) error {
 	if len(t.PinnedCerts) == 0 {
 		return nil
@@ -71,13 +71,12 @@ func (t *TLSOptions) CheckPin(chain []*x509.Certificate) error {
 	hash := sha256.Sum256(chain[0].RawSubjectPublicKeyInfo)
 	pin := hex.EncodeToString(hash[:])
 	if _, ok := t.PinnedCerts[pin]; !ok {
-		return fmt.Errorf("%w, which would be %s for it", errNotPinned, pin)
+		return fmt.Errorf("%w; its hash is %s", errNotPinned, pin)
 	}
 	return nil
 }
 
-// Certificate returns the one that the other side has proved to own, nil if there is none or nobody has
-// verified it.
+// Certificate returns the peer's verified certificate, or nil if there is none.
 func (c *Conn) Certificate() *x509.Certificate {
 	if state := c.encryption.Load(); state != nil && len(state.VerifiedChains) > 0 {
 		return state.PeerCertificates[0]
@@ -85,8 +84,8 @@ func (c *Conn) Certificate() *x509.Certificate {
 	return nil
 }
 
-// IsProbe reports whether a TLS handshake failed because the other side never began one, like the health check
-// of a load balancer.
+// IsProbe reports whether a TLS handshake failed because the peer never began one, as in a load balancer's
+// health check.
 func (e *Ending) IsProbe() bool {
 	var record tls.RecordHeaderError
 	return e.Reason == ReasonTLSHandshake &&
@@ -96,7 +95,7 @@ func (e *Ending) IsProbe() bool {
 // TLS returns the state of the connection's TLS, or nil if it is not encrypted.
 func (c *Conn) TLS() *tls.ConnectionState { return c.encryption.Load() }
 
-// EndUnpinned ends an encrypted connection if t pins public keys and the other side's key is not among them. It
+// EndUnpinned ends an encrypted connection if t pins public keys and the peer's key is not among them. It
 // reports whether it did. t may be nil.
 func (c *Conn) EndUnpinned(t *TLSOptions) bool {
 	if state := c.TLS(); state == nil || t == nil || t.CheckPin(state.PeerCertificates) == nil {
@@ -108,8 +107,8 @@ func (c *Conn) EndUnpinned(t *TLSOptions) bool {
 
 // ClientTLS runs the client side of a TLS handshake on a stream that is not a [Conn]. The deadline of nc bounds it.
 func (e *Engine) ClientTLS(nc net.Conn, t *TLSOptions, config *tls.Config) (net.Conn, error) {
-	s := newSecured(nc, nil, &e.buffers, config, tls.Client)
-	if err := t.shake(s); err != nil {
+	s := newTLSStream(nc, nil, &e.buffers, config, tls.Client)
+	if err := t.handshake(s); err != nil {
 		return nil, err
 	}
 	return s, nil

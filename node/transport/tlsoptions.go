@@ -10,32 +10,32 @@ import (
 // DefaultTLSTimeout bounds a TLS handshake.
 const DefaultTLSTimeout = 2 * time.Second
 
-// TLSOptions have connections encrypted.
+// TLSOptions configure the encryption of connections.
 type TLSOptions struct {
-	// Config returns the settings of a new connection: certificates, who has to present one, versions.
-	// It is called for each, so that they can change while the node runs. For routes it serves for
-	// both sides, and has RootCAs and ClientCAs.
+	// Config returns the TLS configuration: certificates, client authentication and versions. It is called
+	// for each new connection, so the result may change while the node runs. Routes use it as both client and
+	// server, so it needs RootCAs and ClientCAs there.
 	Config func() *tls.Config
 	// Timeout bounds the handshake; 0 is [DefaultTLSTimeout].
 	Timeout time.Duration
-	// HandshakeFirst has the handshake come before INFO. With a HandshakeDelay, that is how long a
-	// client may take to begin one before it is sent INFO in clear after all.
+	// HandshakeFirst puts the handshake before INFO. If HandshakeDelay is set, a client that begins no
+	// handshake within that time gets INFO in clear text.
 	HandshakeFirst bool
 	HandshakeDelay time.Duration
-	// MapUser has the certificate of a peer that connects name the user of the cluster, and CheckKnownURLs
-	// has it be for a host name in Routes or Join of the cluster. One of the two is enough, and then no
-	// password is needed. They are for routes only.
+	// MapUser accepts a connecting peer whose certificate names the cluster's user. CheckKnownURLs accepts a
+	// peer whose certificate is valid for a host name in the cluster's Routes or Join. Either match replaces
+	// the password. Both apply only to routes.
 	MapUser, CheckKnownURLs bool
 	// AllowPlain serves clients without TLS as well.
 	AllowPlain bool
-	// PinnedCerts are the SHA-256 hashes, in lower case hex, of the public keys (SPKI) that the other
-	// side may have; nil are all.
+	// PinnedCerts holds the SHA-256 hashes, in lower-case hex, of the public keys (SPKI) that a peer may
+	// have. An empty set allows all keys.
 	PinnedCerts map[string]struct{}
-	// RateLimit is the number of handshakes in a second; 0 is no limit.
+	// RateLimit is the maximum number of handshakes per second; 0 is no limit.
 	RateLimit int
 }
 
-// Validate returns what no node could run with.
+// Validate returns an error if the options are unusable.
 func (t *TLSOptions) Validate() error {
 	switch {
 	case t.Config == nil:
@@ -46,10 +46,10 @@ func (t *TLSOptions) Validate() error {
 	return nil
 }
 
-// HandshakeTimeout returns the time for a handshake.
+// HandshakeTimeout returns Timeout or its default.
 func (t *TLSOptions) HandshakeTimeout() time.Duration { return cmp.Or(t.Timeout, DefaultTLSTimeout) }
 
-// HasCertificate reports whether clients can be served over TLS here, and not only by a proxy before the node.
+// HasCertificate reports whether the node can serve TLS itself, without a proxy in front of it.
 func (t *TLSOptions) HasCertificate() bool {
 	config := t.Config()
 	return len(config.Certificates) > 0 || config.GetCertificate != nil || config.GetConfigForClient != nil

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unacknowledged returns how often the system has sent something again over a TCP connection that the other
-// side has not acknowledged, 0 if it may be on its way yet, and when it has acknowledged something last.
+// unacknowledged implements [Conn.Unacknowledged]. The count is 0 while the first transmission may still be
+// in flight.
 func unacknowledged(fd uintptr) (repeats int, silence time.Duration) {
 	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err != nil || info.Unacked == 0 {

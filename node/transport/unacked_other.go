@@ -4,5 +4,5 @@ package transport
 
 import "time"
 
-// unacknowledged knows nothing here.
+// unacknowledged returns zeros, because only Linux provides the statistics.
 func unacknowledged(uintptr) (repeats int, silence time.Duration) { return 0, 0 }

@@ -5,34 +5,34 @@ import (
 	"sync"
 )
 
-// wideFanOut is the number of receivers from which a batch is no longer written by its reader. So
-// many writes take tens of milliseconds, and the publisher's PONG is behind them.
-const wideFanOut = 2048
+// defaultWideFanOut is the default of Options.WideFanOut. This many writes take tens of milliseconds, and
+// would delay the publisher's PONG.
+const defaultWideFanOut = 2048
 
-// wideFlush writes the batch of one reader to very many receivers, by goroutines of its own. The
-// reader queues the bytes, which keeps them in order, and goes on; before its next wide batch it
-// waits for the last one, so that it cannot run away from what the receivers take.
+// wideFlush writes one reader's batch to very many receivers in separate goroutines. The reader queues the
+// bytes, which keeps them in order, and continues. Before its next wide batch it waits for the previous one,
+// so that it cannot outrun the writes.
 type wideFlush struct {
 	wg    sync.WaitGroup
-	conns []*Conn // whose queues are to be written
+	conns []*Conn // the connections whose queues this flush writes
 }
 
-// start waits for the last flush and makes ready for the next.
+// start waits for the previous flush and prepares the next.
 func (f *wideFlush) start() {
 	f.wg.Wait()
 	f.conns = f.conns[:0]
 }
 
-// add queues s for a connection, and returns the number of bytes that wait.
-func (f *wideFlush) add(c *Conn, s *Buffer) (waiting int) {
-	waiting, mine := c.offer(s, true)
-	if mine {
+// add queues b for c and returns the backlog.
+func (f *wideFlush) add(c *Conn, b *Buffer) (backlog int) {
+	backlog, isWriter := c.sendLater(b, true)
+	if isWriter {
 		f.conns = append(f.conns, c)
 	}
-	return waiting
+	return backlog
 }
 
-// run starts the goroutines, which leave half of the processors to others.
+// run starts the writing goroutines, one for every two CPUs.
 func (f *wideFlush) run(e *Engine) {
 	workers := max(1, runtime.GOMAXPROCS(0)/2)
 	share := (len(f.conns) + workers - 1) / workers
@@ -43,10 +43,9 @@ func (f *wideFlush) run(e *Engine) {
 		e.Goroutines.Go(func() {
 			defer f.wg.Done()
 			for _, c := range part {
-				c.out.mu.Lock()
-				c.combine()
+				c.writeQueued()
 			}
-			clear(part) // a reader may keep its memory for long, but not the connections
+			clear(part) // the slice is long-lived and must not keep connections alive
 		})
 	}
 }

@@ -9,19 +9,18 @@ import (
 	"syscall"
 )
 
-// Port is a TCP port that belongs to the node but that nobody can connect to yet. A client
-// that comes before the node is ready is refused, and turns to another server at once, instead of
-// waiting in vain for INFO.
+// Port is a TCP port that is bound but not yet listening. A client that connects before the node is ready is
+// refused. It then tries another server at once instead of waiting for INFO.
 type Port struct {
 	Addr *net.TCPAddr
 	file *os.File
 
 	mu       sync.Mutex   // guards the rest
-	listener net.Listener // nil until listen
+	listener net.Listener // nil before Listen
 	closed   bool
 }
 
-// Reserve binds host and port, of which 0 is any free one.
+// Reserve binds host and port. Port 0 picks a free port.
 func Reserve(ctx context.Context, host, port string) (*Port, error) {
 	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	if err != nil {
@@ -30,54 +29,54 @@ func Reserve(ctx context.Context, host, port string) (*Port, error) {
 	ip := ips[0]
 	for _, other := range ips {
 		if ip.IP.To4() == nil && other.IP.To4() != nil {
-			ip = other // as the standard library chooses
+			ip = other // prefer IPv4, as package net does
 		}
 	}
 	number, err := net.LookupPort("tcp", port)
 	if err != nil {
 		return nil, err
 	}
-	if ip.IP.IsUnspecified() && hasBothFamilies() {
-		ip.IP = net.IPv6unspecified // any address, also those of IPv4, as everywhere in Go
+	if ip.IP.IsUnspecified() && hasDualStack() {
+		ip.IP = net.IPv6unspecified // a wildcard covers IPv4 and IPv6, as in package net
 	}
-	r := &Port{Addr: &net.TCPAddr{IP: ip.IP, Port: number, Zone: ip.Zone}}
+	p := &Port{Addr: &net.TCPAddr{IP: ip.IP, Port: number, Zone: ip.Zone}}
 	failed := func(call string, err error) (*Port, error) {
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: r.Addr, Err: os.NewSyscallError(call, err)}
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: p.Addr, Err: os.NewSyscallError(call, err)}
 	}
-	family, to := sockaddr(r.Addr)
+	family, to := sockaddr(p.Addr)
 	fd, err := newSocket(family)
 	if err != nil {
 		return failed("socket", err)
 	}
-	r.file = os.NewFile(uintptr(fd), "reserved TCP port")
+	p.file = os.NewFile(uintptr(fd), "reserved TCP port")
 	if err := syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
-		r.file.Close()
+		p.file.Close()
 		return failed("setsockopt", err)
 	}
-	if family == syscall.AF_INET6 && r.Addr.IP.IsUnspecified() {
-		_ = acceptIPv4(fd) // where that cannot be had, [::] stands for IPv6 alone
+	if family == syscall.AF_INET6 && p.Addr.IP.IsUnspecified() {
+		_ = acceptIPv4(fd) // on failure, [::] covers only IPv6
 	}
 	if err := syscall.Bind(fd, to); err != nil {
-		r.file.Close()
+		p.file.Close()
 		return failed("bind", err)
 	}
 	bound, err := syscall.Getsockname(fd)
 	if err != nil {
-		r.file.Close()
+		p.file.Close()
 		return failed("getsockname", err)
 	}
 	switch b := bound.(type) {
 	case *syscall.SockaddrInet4:
-		r.Addr.Port = b.Port
+		p.Addr.Port = b.Port
 	case *syscall.SockaddrInet6:
-		r.Addr.Port = b.Port
+		p.Addr.Port = b.Port
 	}
-	return r, nil
+	return p, nil
 }
 
-// hasBothFamilies reports whether one socket can listen for IPv6 and IPv4. IPv6 may be switched off on the
-// machine, or be kept from this program.
-func hasBothFamilies() bool {
+// hasDualStack reports whether one socket can listen on both IPv6 and IPv4. IPv6 may be disabled for the
+// machine or for this process.
+func hasDualStack() bool {
 	fd, err := newSocket(syscall.AF_INET6)
 	if err != nil {
 		return !errors.Is(err, syscall.EAFNOSUPPORT) // there may be no descriptor left
@@ -86,12 +85,12 @@ func hasBothFamilies() bool {
 	return acceptIPv4(fd) == nil
 }
 
-// acceptIPv4 lets a socket of IPv6 listen for IPv4 as well.
+// acceptIPv4 lets an IPv6 socket accept IPv4 connections too.
 func acceptIPv4(fd int) error {
 	return syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_V6ONLY, 0)
 }
 
-// newSocket opens a socket that programs which this one starts do not inherit.
+// newSocket opens a socket that child processes do not inherit.
 func newSocket(family int) (int, error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -113,46 +112,46 @@ func sockaddr(addr *net.TCPAddr) (family int, to syscall.Sockaddr) {
 	return syscall.AF_INET6, to6
 }
 
-// backlog is the number of connections that may wait to be accepted. The system has a limit of its
-// own, which is usually lower.
-const backlog = 1 << 15
+// listenBacklog is the number of connections that may wait to be accepted. The kernel's limit is usually
+// lower.
+const listenBacklog = 1 << 15
 
 // Listen lets clients connect.
-func (r *Port) Listen() (net.Listener, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.closed {
+func (p *Port) Listen() (net.Listener, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
 		return nil, net.ErrClosed
 	}
-	raw, err := r.file.SyscallConn()
+	raw, err := p.file.SyscallConn()
 	if err != nil {
 		return nil, err
 	}
 	var failed error
-	if err := raw.Control(func(fd uintptr) { failed = syscall.Listen(int(fd), backlog) }); err != nil {
+	if err := raw.Control(func(fd uintptr) { failed = syscall.Listen(int(fd), listenBacklog) }); err != nil {
 		return nil, err
 	}
 	if failed != nil {
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: r.Addr, Err: os.NewSyscallError("listen", failed)}
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: p.Addr, Err: os.NewSyscallError("listen", failed)}
 	}
-	l, err := net.FileListener(r.file)
+	l, err := net.FileListener(p.file)
 	if err != nil {
 		return nil, err
 	}
-	r.listener = l
-	return l, r.file.Close() // l has a descriptor of its own
+	p.listener = l
+	return l, p.file.Close() // l has a duplicate of the descriptor
 }
 
-// Close gives the port back. It may be called more than once.
-func (r *Port) Close() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+// Close frees the port. It may be called more than once.
+func (p *Port) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	switch {
-	case r.closed:
-	case r.listener != nil:
-		r.listener.Close()
+	case p.closed:
+	case p.listener != nil:
+		p.listener.Close()
 	default:
-		r.file.Close()
+		p.file.Close()
 	}
-	r.closed = true
+	p.closed = true
 }
