@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
+
+	"shoal/throttle"
 )
 
 // maxMembers limits the number of known members, so that an attacker cannot exhaust this node's memory.
@@ -26,7 +28,7 @@ type admission struct {
 	cluster func() (name string, fixed bool)
 	view    *view
 	log     *slog.Logger
-	limit   *limiter
+	limit   *throttle.PerKey
 	refused atomic.Uint64
 	handle  codec.MsgpackHandle
 
@@ -73,8 +75,8 @@ func (a *admission) NotifyMerge(nodes []*memberlist.Node) error {
 			kind := fieldOf(err)
 			err = fmt.Errorf("%s: %w", describe(sanitize(tags[tagName]), sanitize(n.Name), n.Address()), err)
 			a.refused.Add(1)
-			if held, ok := a.limit.allow("refused "+kind, time.Now()); ok {
-				a.log.Warn("Refused a member", "error", err, repeated(held))
+			if ok, suppressed := a.limit.AllowCounting(time.Now(), "refused "+kind); ok {
+				a.log.Warn("Refused a member", "error", err, repeated(suppressed))
 			}
 			return err
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
+
+	"shoal/throttle"
 )
 
 func TestAdmission(t *testing.T) {
@@ -22,7 +24,7 @@ func TestAdmission(t *testing.T) {
 	log := new(logBuffer)
 	v := newView()
 	a := &admission{
-		accepted: make(map[string]validMember), self: newID(), cluster: func() (string, bool) { return "x", true }, view: v, limit: &limiter{every: time.Hour},
+		accepted: make(map[string]validMember), self: newID(), cluster: func() (string, bool) { return "x", true }, view: v, limit: new(throttle.PerKey),
 		log: slog.New(slog.NewTextHandler(log, nil)),
 	}
 	member := func(tags map[string]string) *memberlist.Node {

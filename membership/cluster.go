@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
+
+	"shoal/throttle"
 )
 
 var (
@@ -27,7 +29,7 @@ var defaultResolver resolver = net.DefaultResolver
 type Cluster struct {
 	o       Options
 	timing  timing
-	limit   *limiter
+	limit   *throttle.PerKey
 	view    *view
 	keyring *Keyring
 	tags    localTags
@@ -82,7 +84,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{
-		o: o, timing: o.Profile.timing(), limit: &limiter{every: time.Minute}, view: newView(),
+		o: o, timing: o.Profile.timing(), limit: new(throttle.PerKey), view: newView(),
 		events: make(chan serf.Event, eventBacklog), queries: make(chan *serf.Query, queryBacklog),
 		ended: make(chan struct{}),
 	}

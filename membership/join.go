@@ -273,8 +273,8 @@ func (j *joiner) failed(seed string, err error) {
 	if j.wasMember(seed) && isUnreachable(err) {
 		return // the caller of this package logs that the member is gone
 	}
-	if held, ok := j.c.limit.allow("join "+seed, time.Now()); ok {
-		j.c.o.Logger.Warn("Cannot join "+seed+", trying again", "error", err, repeated(held))
+	if ok, suppressed := j.c.limit.AllowCounting(time.Now(), "join "+seed); ok {
+		j.c.o.Logger.Warn("Cannot join "+seed+", trying again", "error", err, repeated(suppressed))
 	}
 }
 

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"shoal/throttle"
 )
 
 // logAdapter converts the log output of memberlist and serf into rate-limited, single-line slog records.
 type logAdapter struct {
 	log         *slog.Logger
-	limit       *limiter
+	limit       *throttle.PerKey
 	refused     atomic.Uint64     // number of lines about invalid input
 	noUDP       func(name string) // called when a member responds over TCP but not over UDP
 	probeFailed func(name string) // called when a probe of a member has failed on all paths
@@ -77,8 +79,8 @@ func (l *logAdapter) Write(p []byte) (int, error) {
 	if level > slog.LevelDebug {
 		if containsAny(line, invalidInputTexts) {
 			l.refused.Add(1)
-			if held, ok := l.limit.allow("invalid input", time.Now()); ok {
-				l.log.Warn("Refused gossip that is invalid or encrypted with another key", "detail", explain(line), repeated(held))
+			if ok, suppressed := l.limit.AllowCounting(time.Now(), "invalid input"); ok {
+				l.log.Warn("Refused gossip that is invalid or encrypted with another key", "detail", explain(line), repeated(suppressed))
 			}
 			return len(p), nil
 		}
@@ -89,8 +91,8 @@ func (l *logAdapter) Write(p []byte) (int, error) {
 	if !l.log.Enabled(context.Background(), level) {
 		return len(p), nil
 	}
-	if held, ok := l.limit.allow(lineKind(line), time.Now()); ok {
-		l.log.Log(context.Background(), level, "Gossip: "+line, repeated(held))
+	if ok, suppressed := l.limit.AllowCounting(time.Now(), lineKind(line)); ok {
+		l.log.Log(context.Background(), level, "Gossip: "+line, repeated(suppressed))
 	}
 	return len(p), nil
 }
@@ -127,4 +129,12 @@ func containsAny(s string, parts []string) bool {
 		}
 	}
 	return false
+}
+
+// repeated returns the attribute that counts the suppressed lines of the same kind. It is empty for 0.
+func repeated(suppressed int) slog.Attr {
+	if suppressed == 0 {
+		return slog.Attr{}
+	}
+	return slog.Int("repeated", suppressed)
 }

@@ -5,14 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"shoal/throttle"
 )
 
 func TestLogAdapter(t *testing.T) {
 	log := new(logBuffer)
 	var noUDP, missed []string
 	l := &logAdapter{
-		log: slog.New(slog.NewTextHandler(log, nil)), limit: &limiter{every: time.Hour},
+		log: slog.New(slog.NewTextHandler(log, nil)), limit: new(throttle.PerKey),
 		noUDP:       func(id string) { noUDP = append(noUDP, id) },
 		probeFailed: func(id string) { missed = append(missed, id) },
 	}

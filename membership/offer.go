@@ -127,8 +127,8 @@ func (c *Cluster) serveOffer(nc io.ReadWriter, at string) {
 	text, key, err := c.readOffer(nc)
 	if err != nil {
 		c.transport.refused.Add(1)
-		if held, ok := c.limit.allow("offer", time.Now()); ok {
-			c.o.Logger.Warn("Refused gossip keys", "from", at, "error", err, repeated(held))
+		if ok, suppressed := c.limit.AllowCounting(time.Now(), "offer"); ok {
+			c.o.Logger.Warn("Refused gossip keys", "from", at, "error", err, repeated(suppressed))
 		}
 		return
 	}

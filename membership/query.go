@@ -79,7 +79,7 @@ func (c *Cluster) serveQueries(ctx context.Context) {
 				continue
 			}
 			if len(body) > maxAnswerSize {
-				if _, ok := c.limit.allow("answer "+q.Name, time.Now()); ok {
+				if c.limit.Allow(time.Now(), "answer "+q.Name) {
 					c.o.Logger.Warn("An answer is too long for gossip", "query", sanitize(q.Name), "bytes", len(body))
 				}
 				continue

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"shoal/throttle"
 )
 
 // label prefixes every gossip packet and stream, so that traffic from other programs is dropped before it is
@@ -51,7 +53,7 @@ type transport struct {
 	inspector   *inspector
 	serveOffer  func(nc net.Conn) // serves a stream that carries a key offer
 	log         *slog.Logger
-	limit       *limiter
+	limit       *throttle.PerKey
 	tunnels     *tunnels
 	streamLimit streamLimiter
 
@@ -73,7 +75,7 @@ type transport struct {
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
-func newTransport(o *Options, in *inspector, limit *limiter) *transport {
+func newTransport(o *Options, in *inspector, limit *throttle.PerKey) *transport {
 	t := &transport{
 		self: o.Advertise, udp: o.Packets, dial: o.Dial, inspector: in, log: o.Logger, limit: limit,
 		packets: make(chan *memberlist.Packet, packetBacklog), streams: make(chan net.Conn),
@@ -181,8 +183,8 @@ func (t *transport) receive() {
 // refuse counts refused input and logs a rate-limited warning.
 func (t *transport) refuse(what string, from net.Addr) {
 	t.refused.Add(1)
-	if held, ok := t.limit.allow(what, time.Now()); ok {
-		t.log.Warn("Refused "+what, "from", from, repeated(held))
+	if ok, suppressed := t.limit.AllowCounting(time.Now(), what); ok {
+		t.log.Warn("Refused "+what, "from", from, repeated(suppressed))
 	}
 }
 

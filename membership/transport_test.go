@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"shoal/throttle"
 )
 
 // newForeignPacket returns a transport with keys, and a packet that none of the keys decrypts.
@@ -22,7 +24,7 @@ func newForeignPacket(t testing.TB, size int) (*transport, []byte) {
 		t.Fatal(err)
 	}
 	o := &Options{Logger: slog.New(slog.DiscardHandler)}
-	tr := newTransport(o, &inspector{view: newView(), keyring: k.keys}, &limiter{every: time.Minute})
+	tr := newTransport(o, &inspector{view: newView(), keyring: k.keys}, new(throttle.PerKey))
 	return tr, append(bytes.Clone(labelHeader), randomBytes(size-len(labelHeader))...)
 }
 

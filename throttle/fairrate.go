@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"sync"
 	"time"
-
-	"shoal/node/auth"
 )
 
 // FairRate limits events per second and shares the limit among addresses. If one address exceeds its share,
@@ -25,7 +23,7 @@ type FairRate struct {
 // Allow reports whether addr may have another event, at limit events per second. If so, it also returns the
 // number of events refused since the last allowed event.
 func (r *FairRate) Allow(now time.Time, addr netip.Addr, limit int) (ok bool, suppressed int) {
-	addr = auth.Network(addr)
+	addr = Network(addr)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if second := now.Unix(); second != r.second || r.byAddr == nil {

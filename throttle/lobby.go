@@ -5,8 +5,6 @@ import (
 	"container/list"
 	"net/netip"
 	"sync"
-
-	"shoal/node/auth"
 )
 
 // Lobby tracks connections that have not authenticated yet. Above Max connections, it evicts the oldest
@@ -50,7 +48,7 @@ func (l *Lobby) Enter(addr netip.Addr, evict func()) *Ticket {
 
 // Add is Enter, except that it evicts no connection.
 func (l *Lobby) Add(addr netip.Addr, evict func()) *Ticket {
-	network := auth.Network(addr)
+	network := Network(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	src := l.sources[network]

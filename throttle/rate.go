@@ -28,25 +28,3 @@ func (r *Rate) Allow(now time.Time, limit int) (ok bool, suppressed int) {
 	suppressed, r.suppressed = r.suppressed, 0
 	return true, suppressed
 }
-
-// PerKey lets one thing of a kind happen in a minute. The zero value is ready to use.
-type PerKey struct {
-	mu   sync.Mutex // guards last
-	last map[string]time.Time
-}
-
-// maxKinds bounds the kinds that are remembered. Past it, all are forgotten.
-const maxKinds = 1024
-
-func (s *PerKey) Allow(now time.Time, kind string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if last, ok := s.last[kind]; ok && now.Sub(last) < time.Minute {
-		return false
-	}
-	if s.last == nil || len(s.last) >= maxKinds {
-		s.last = make(map[string]time.Time)
-	}
-	s.last[kind] = now
-	return true
-}

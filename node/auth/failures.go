@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"shoal/throttle"
 )
 
 // Rate limits per address. They protect two resources.
@@ -32,7 +34,7 @@ const (
 // Only the limit on concurrent hashes restrains an attacker with that many addresses.
 const maxAddresses = 16384
 
-// Limiter counts and limits failed logins per remote address; see [Network]. It is safe for concurrent use.
+// Limiter counts and limits failed logins per remote address; see [throttle.Network]. It is safe for concurrent use.
 type Limiter struct {
 	key [32]byte
 	// refused holds the user names that failed recently. unchecked holds the credentials that were rejected
@@ -124,21 +126,10 @@ func (f *Limiter) evict(now time.Time) {
 	delete(f.addresses, victim)
 }
 
-// network parses ip and applies [Network]. All invalid addresses share one result.
+// network parses ip and applies [throttle.Network]. All invalid addresses share one result.
 func network(ip string) netip.Addr {
 	addr, _ := netip.ParseAddr(ip)
-	return Network(addr)
-}
-
-// Network returns the key for per-address limits. For IPv4 it is the address. For IPv6 it is the /64 prefix,
-// because one party usually controls the whole prefix.
-func Network(addr netip.Addr) netip.Addr {
-	addr = addr.Unmap().WithZone("")
-	if addr.Is6() {
-		prefix, _ := addr.Prefix(64) // cannot fail for an IPv6 address
-		return prefix.Addr()
-	}
-	return addr
+	return throttle.Network(addr)
 }
 
 func seconds(s float64) time.Duration {
