@@ -11,6 +11,9 @@ import (
 // queue must never fill.
 const eventBacklog = 4096
 
+// maxEventBatch limits the number of queued events that are applied to the view together.
+const maxEventBatch = 256
+
 // readEvents applies serf's events to the view. It does nothing else, because serf holds a lock while it
 // sends an event. It must not call any serf method that takes that lock.
 func (c *Cluster) readEvents() {
@@ -22,15 +25,9 @@ func (c *Cluster) readEvents() {
 			// The queued events no longer matter, and the queue has space for late ones.
 			return
 		}
-		var batch []event
-		for range 256 {
-			batch = c.translate(batch, e)
-			select {
-			case e = <-c.events:
-				continue
-			default:
-			}
-			break
+		batch := c.translate(nil, e)
+		for range min(len(c.events), maxEventBatch-1) { // no other goroutine receives
+			batch = c.translate(batch, <-c.events)
 		}
 		if len(batch) == 0 {
 			continue

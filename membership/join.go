@@ -139,14 +139,14 @@ func withJitter(d time.Duration) time.Duration {
 // contactSeeds contacts every seed that is not a live member once.
 func (j *joiner) contactSeeds(ctx context.Context) {
 	now := time.Now()
-	live, left := make(map[string]bool), make(map[string]bool)
+	live := make(map[string]bool)
 	for _, m := range j.c.view.members() {
 		live[m.Gossip] = live[m.Gossip] || m.IsLive()
-		left[m.Gossip] = left[m.Gossip] || m.Liveness == Left
 	}
-	for addr := range left {
-		if !live[addr] {
-			j.seeds.removeHint(addr) // no live member has this address
+	for addr, isLive := range live {
+		if !isLive {
+			// The member has left or failed. redial retries a failed member, without flooding its address.
+			j.seeds.removeHint(addr)
 		}
 	}
 	list, errs := j.seeds.addresses(ctx, now)
