@@ -192,6 +192,7 @@ func serve(ctx context.Context, s *settings, warnings []config.Warning, read rea
 	if err := n.Err(); err != nil {
 		return s.withSource(err)
 	}
+	defer d.monitor.StartSampling()()
 	if !stopped {
 		s.limitRuntime(log.Logger)
 		d.phase.Store(phaseServing)

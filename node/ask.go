@@ -65,10 +65,10 @@ type verb struct {
 // asks is what is needed to ask and to answer.
 type asks struct {
 	node  *Node
-	verbs map[string]verb
 	slots chan struct{} // has a value for each question that is being worked on
 
 	mu      sync.Mutex // guards the rest; held while a question is sent, so that numbers arrive in order
+	verbs   map[string]verb
 	ctx     context.Context
 	number  uint64
 	waiting map[uint64]waiting
@@ -95,6 +95,21 @@ func (a *asks) start(ctx context.Context) {
 	a.ctx = ctx
 }
 
+// register sets or replaces the handler of a verb.
+func (a *asks) register(name string, v verb) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.verbs[name] = v
+}
+
+// lookup returns the handler of a verb.
+func (a *asks) lookup(name string) (v verb, known bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	v, known = a.verbs[name]
+	return v, known
+}
+
 // AskError is what another server has answered, rather than what has happened on the way.
 type AskError struct{ Name, Text string }
 
@@ -116,7 +131,11 @@ func (n *Node) ask(ctx context.Context, id, name string, body, reply any) error 
 	}
 	var got answer
 	if id == n.id {
-		got = n.asks.find(ctx, n.asks.verbs[name], n.Name(), text)
+		v, known := n.asks.lookup(name)
+		if !known {
+			return fmt.Errorf("unknown request %q", name)
+		}
+		got = n.asks.find(ctx, v, n.Name(), text)
 	} else if got, err = n.asks.send(ctx, id, name, text); err != nil {
 		return err
 	}
@@ -230,7 +249,7 @@ func (r *route) asked(op *wire.Op) {
 		}
 		r.SendLine(askLine(r.peer().ID, askReply+"."+number, "", text))
 	}
-	v, known := a.verbs[name]
+	v, known := a.lookup(name)
 	switch {
 	case len(op.Payload) > longestQuestion:
 		reply(answer{Error: "the question is too long"})

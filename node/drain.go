@@ -253,8 +253,7 @@ func (n *Node) verbs() map[string]verb {
 			n.log.Info("Asked to drain", "by", from, "force", order.Force)
 			return nil, n.Drain(ctx, order.Force)
 		}},
-		verbFigures:     {answer: n.answerFigures},
-		verbConnections: {answer: n.answerConnections},
+		verbFigures: {answer: n.answerRoutes},
 		"leave": {changes: true, answer: func(_ context.Context, from string, body json.RawMessage) (any, error) {
 			var order leaveOrder
 			if err := json.Unmarshal(body, &order); err != nil {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -27,9 +26,6 @@ func TestNodeWithoutNameIsCalledByHostAndPort(t *testing.T) {
 	}
 	if !strings.Contains(log.String(), "Name:     "+want) {
 		t.Errorf("the log does not have %q:\n%s", want, log)
-	}
-	if list := n.Overview(context.Background(), false); len(list) != 1 || list[0].Name != want {
-		t.Errorf("the overview has %+v", list)
 	}
 }
 

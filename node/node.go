@@ -76,7 +76,6 @@ type Node struct {
 	dialErrors    throttle.Rate // of what the log has of attempts to get a route
 	urls          urls
 	readiness     readiness
-	history       history
 	members       members
 	peerLog       peerLog
 	asks          asks
@@ -190,7 +189,6 @@ func (n *Node) Start(ctx context.Context) error {
 	n.state.set(stop)
 	alarms, stopAlarms := context.WithCancel(context.WithoutCancel(ctx))
 	n.engine.Goroutines.Go(func() { n.engine.Alarms.Run(alarms) })
-	n.engine.Goroutines.Go(func() { n.history.run(running, n) })
 	n.checkWarnings(time.Now())
 	n.engine.Goroutines.Go(func() { n.watchWarnings(running) })
 	n.engine.Goroutines.Go(func() {

@@ -48,11 +48,6 @@ func TestPeerWithoutGossipHangs(t *testing.T) {
 	p := joinRoute(t, n, "X")
 	silent := func() bool { return !n.Routes()[0].Silent.IsZero() }
 	wiretest.Eventually(t, "the route counts as silent", silent)
-	for _, s := range n.servers() {
-		if !s.Self && (s.Liveness != "suspect" || s.Since == 0) {
-			t.Errorf("the overview has %+v", s)
-		}
-	}
 	p.Want("PING\r\n") // one, as the others would say no more
 	p.Send("PONG\r\n")
 	wiretest.Eventually(t, "the route answers again", func() bool {

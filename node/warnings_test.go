@@ -36,9 +36,8 @@ func TestWarnings(t *testing.T) {
 	}
 	logged("The disk is full", 3)
 
-	f := n.Overview(t.Context(), false)[0].Figures
-	if len(f.Warnings) != 1 || f.Warnings[0] != (Warning{WarnLogFile, "The disk is full"}) {
-		t.Errorf("others are told of %v", f.Warnings)
+	if got := n.Warnings(); len(got) != 1 || got[0] != (Warning{WarnLogFile, "The disk is full"}) {
+		t.Errorf("warnings = %v", got)
 	}
 	n.EndWarning(WarnLogFile, "There is room again")
 	logged("There is room again", 1)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -14,6 +15,28 @@ const (
 	witnessTime = 500 * time.Millisecond
 )
 
+// verbFigures requests the statistics of a server. The built-in response is a routeList. Package monitor replaces
+// it with a response that has more fields.
+const verbFigures = "figures"
+
+// routeList is the part of the response to verbFigures that every node provides.
+type routeList struct {
+	Routes []routeEnd `json:"routes"`
+}
+
+type routeEnd struct {
+	To string `json:"to"` // server ID
+}
+
+// answerRoutes lists the peers that this node has a route to.
+func (n *Node) answerRoutes(context.Context, string, json.RawMessage) (any, error) {
+	list := routeList{Routes: []routeEnd{}}
+	for _, r := range n.routes.list() {
+		list.Routes = append(list.Routes, routeEnd{r.peer().ID})
+	}
+	return list, nil
+}
+
 // isReached reports whether one of some peers has a route to the server with that ID.
 func (n *Node) isReached(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, witnessTime)
@@ -24,9 +47,9 @@ func (n *Node) isReached(ctx context.Context, id string) bool {
 	answers := make(chan bool, len(peers))
 	for _, r := range peers {
 		go func() {
-			var f Figures
-			err := n.ask(ctx, r.peer().ID, verbFigures, figuresQuery{}, &f)
-			answers <- err == nil && slices.ContainsFunc(f.Routes, func(to RouteFigure) bool { return to.To == id })
+			var f routeList
+			err := n.ask(ctx, r.peer().ID, verbFigures, struct{}{}, &f)
+			answers <- err == nil && slices.Contains(f.Routes, routeEnd{id})
 		}()
 	}
 	reached := false

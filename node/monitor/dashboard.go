@@ -9,8 +9,6 @@ import (
 	"path"
 	"sync"
 	"time"
-
-	"shoal/node"
 )
 
 //go:embed dashboard
@@ -32,7 +30,7 @@ const dashboardPolicy = "default-src 'none'; script-src 'self'; style-src 'self'
 
 // dashboard holds the state that all open dashboards share.
 type dashboard struct {
-	source Source
+	monitor *Monitor
 
 	// mu guards the fields below. It is held while the servers are queried, so that one query serves all
 	// dashboards.
@@ -54,7 +52,7 @@ func (h *Handler) dashboard(w http.ResponseWriter, r *http.Request) {
 	case "/":
 		http.ServeFileFS(w, r, dashboardFiles, "dashboard/index.html")
 	case "events", "connections":
-		if !d.source.Started() {
+		if !d.monitor.source.Started() {
 			http.Error(w, "the server is starting", http.StatusServiceUnavailable)
 			return
 		}
@@ -70,12 +68,12 @@ func (h *Handler) dashboard(w http.ResponseWriter, r *http.Request) {
 
 // overview is one update of the dashboard. Times are in Unix milliseconds.
 type overview struct {
-	Name     string               `json:"name"`
-	Cluster  string               `json:"cluster"` // empty if no name is configured
-	Now      int64                `json:"now"`
-	Servers  []node.ClusterServer `json:"servers"`
-	Degraded []degradedPair       `json:"degraded"`
-	Drift    []Drift              `json:"drift"`
+	Name     string          `json:"name"`
+	Cluster  string          `json:"cluster"` // empty if no name is configured
+	Now      int64           `json:"now"`
+	Servers  []ClusterServer `json:"servers"`
+	Degraded []degradedPair  `json:"degraded"`
+	Drift    []Drift         `json:"drift"`
 }
 
 // degradedPair identifies two servers that lack a route, by ID.
@@ -86,11 +84,11 @@ type degradedPair struct {
 }
 
 func (d *dashboard) overview(ctx context.Context, history bool) ([]byte, error) {
-	n := d.source.Node()
+	n := d.monitor.source.Node()
 	o := overview{
 		Name:     n.Name(),
 		Cluster:  n.GivenClusterName(),
-		Servers:  n.Overview(ctx, history),
+		Servers:  d.monitor.Overview(ctx, history),
 		Degraded: []degradedPair{},
 		Drift:    []Drift{},
 	}
@@ -164,7 +162,7 @@ func (d *dashboard) events(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
 			return
-		case <-d.source.Node().Done():
+		case <-d.monitor.source.Node().Done():
 			return
 		case <-tick.C:
 			if send(d.cachedOverview(r.Context())) != nil {
@@ -177,7 +175,7 @@ func (d *dashboard) events(w http.ResponseWriter, r *http.Request) {
 // connections finds connections in the whole cluster.
 func (d *dashboard) connections(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	found, err := d.source.Node().FindConnections(r.Context(), node.ConnectionSearch{
+	found, err := d.monitor.FindConnections(r.Context(), ConnectionSearch{
 		Sort: q.Get("sort"), Filter: q.Get("filter"), Server: q.Get("server"),
 	})
 	if err != nil {

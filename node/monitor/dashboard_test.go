@@ -103,7 +103,7 @@ func TestDashboardEvents(t *testing.T) {
 		if err := json.Unmarshal([]byte(data), &o); err != nil {
 			t.Fatal(err)
 		}
-		if o.Name != "lone" || len(o.Servers) != 1 || o.Servers[0].Figures == nil || o.Degraded == nil || o.Drift == nil {
+		if o.Name != "lone" || len(o.Servers) != 1 || o.Servers[0].Stats == nil || o.Degraded == nil || o.Drift == nil {
 			t.Errorf("got %s", data)
 		}
 	}
@@ -145,7 +145,7 @@ func TestDashboardConnections(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var found node.FoundConnections
+		var found FoundConnections
 		err = json.NewDecoder(r.Body).Decode(&found)
 		r.Body.Close()
 		if err != nil || found.Total != want || len(found.Connections) != want {

@@ -1,6 +1,7 @@
 // Package monitor reports the state of a running node in the formats that NATS tools and Prometheus read.
 //
 //	m := monitor.New(source)
+//	defer m.StartSampling()()                          // record the rates that dashboards show
 //	varz := m.Varz()                                   // one report as a Go value
 //	err := http.Serve(listener, monitor.NewHandler(m)) // all reports, the metrics and the dashboard
 //

@@ -30,16 +30,20 @@ type Monitor struct {
 	cpu      *cpuSampler
 	requests map[string]*atomic.Int64 // request counters by path, shared by all Handlers
 
+	history   history
 	dashboard dashboard
 }
 
-// New returns a monitor of source.
+// New returns a monitor of source. From now on, the node sends its statistics to peers that show the whole
+// cluster. Rates are included only after [Monitor.StartSampling].
 func New(source Source) *Monitor {
 	m := &Monitor{source: source, cpu: newCPUSampler(), requests: map[string]*atomic.Int64{}}
-	m.dashboard.source = source
+	m.dashboard.monitor = m
 	for path := range endpoints {
 		m.requests[path] = new(atomic.Int64)
 	}
+	source.Node().Answer(statsRequest, m.answerStats)
+	source.Node().Answer(connectionsRequest, m.answerConnections)
 	return m
 }
 

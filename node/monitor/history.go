@@ -1,4 +1,4 @@
-package node
+package monitor
 
 import (
 	"context"
@@ -6,17 +6,16 @@ import (
 	"sync"
 	"time"
 
-	"shoal/node/pubsub"
+	"shoal/node"
 )
 
-// The node remembers for a while how much its clients have sent and received, and how much goes over each
-// route, so that whoever begins to look at it sees where it comes from.
+// The monitor keeps recent traffic rates, so that a dashboard has a chart as soon as it opens.
 const (
-	sampleEvery = 5 * time.Second
-	samplesKept = int(10 * time.Minute / sampleEvery)
+	historyInterval = 5 * time.Second
+	maxSamples      = int(10 * time.Minute / historyInterval)
 )
 
-// Sample is how much clients have sent and received in the time before a moment, per second.
+// Sample holds the traffic rates of all clients, per second, for the interval that ends at Time.
 type Sample struct {
 	Time     int64   `json:"t"` // in Unix milliseconds
 	InMsgs   float64 `json:"in_msgs"`
@@ -28,40 +27,50 @@ type Sample struct {
 // rate is the traffic of a connection, per second.
 type rate struct{ msgs, bytes float64 }
 
-// history is what a node remembers of its traffic.
+// history records the recent traffic of a node.
 type history struct {
-	mu      sync.Mutex // guards the rest
-	samples []Sample   // the newest last
+	mu      sync.Mutex // guards the fields below
+	samples []Sample   // oldest first
 	routes  map[uint64]rate
 
-	// The counters as they were at the time of the last sample.
+	// The counters at the time of the last sample.
 	last     time.Time
-	clients  pubsub.Stats
-	byRoute  map[uint64]pubsub.SessionState
+	clients  node.Stats
+	byRoute  map[uint64]node.RouteInfo
 	subjects subjectRates
 }
 
-// run takes samples until ctx ends.
-func (h *history) run(ctx context.Context, n *Node) {
-	tick := time.NewTicker(sampleEvery)
-	defer tick.Stop()
-	h.take(n, time.Now())
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			h.take(n, now)
+// StartSampling records the traffic rates of the node in the background. The returned function stops sampling and
+// waits for the goroutine to end.
+func (m *Monitor) StartSampling() (stop func()) {
+	n := m.source.Node()
+	m.history.record(n, time.Now())
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		tick := time.NewTicker(historyInterval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case now := <-tick.C:
+				m.history.record(n, now)
+			}
 		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
 	}
 }
 
-// take takes a sample.
-func (h *history) take(n *Node, now time.Time) {
-	clients := n.broker.Stats()
-	byRoute := make(map[uint64]pubsub.SessionState)
-	for _, r := range n.routes.registered() {
-		byRoute[r.ID] = r.State()
+// record takes a sample, unless a later one exists.
+func (h *history) record(n *node.Node, now time.Time) {
+	clients := n.Stats()
+	byRoute := make(map[uint64]node.RouteInfo)
+	for _, r := range n.Routes() {
+		byRoute[r.ID] = r
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -71,7 +80,7 @@ func (h *history) take(n *Node, now time.Time) {
 	passed := now.Sub(h.last)
 	per := func(now, before uint64) float64 { return perSecond(now, before, passed) }
 	if !h.last.IsZero() {
-		if len(h.samples) == samplesKept {
+		if len(h.samples) == maxSamples {
 			h.samples = append(h.samples[:0], h.samples[1:]...)
 		}
 		h.samples = append(h.samples, Sample{
@@ -91,10 +100,10 @@ func (h *history) take(n *Node, now time.Time) {
 		}
 	}
 	h.last, h.clients, h.byRoute = now, clients, byRoute
-	h.subjects.take(n, now)
+	h.subjects.record(n, now)
 }
 
-// perSecond returns the rate of a counter that has grown, to a tenth.
+// perSecond returns the growth rate of a counter, rounded to a tenth.
 func perSecond(now, before uint64, passed time.Duration) float64 {
 	if now < before {
 		return 0
@@ -102,7 +111,7 @@ func perSecond(now, before uint64, passed time.Duration) float64 {
 	return math.Round(10*float64(now-before)/passed.Seconds()) / 10
 }
 
-// get returns the samples, or the last one only.
+// get returns all samples, or only the latest.
 func (h *history) get(all bool) []Sample {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,8 +122,8 @@ func (h *history) get(all bool) []Sample {
 	return append([]Sample(nil), h.samples[from:]...)
 }
 
-// ofRoute returns the traffic of a route.
-func (h *history) ofRoute(id uint64) rate {
+// routeRate returns the latest traffic rate of a route.
+func (h *history) routeRate(id uint64) rate {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.routes[id]
