@@ -41,10 +41,10 @@ func TestFlagsOverrideFile(t *testing.T) {
 	if s.Auth.Token != "t" || s.Auth.User != "" || s.Auth.Password != "" {
 		t.Errorf("got %+v", s.Auth)
 	}
-	if at, ok := s.Where("host"); !ok || at.Line != 2 {
+	if at, ok := s.Position("host"); !ok || at.Line != 2 {
 		t.Errorf("host is at %v", at)
 	}
-	if at, ok := s.Where("max_payload"); ok {
+	if at, ok := s.Position("max_payload"); ok {
 		t.Errorf("max_payload is at %v, but a flag has set it", at)
 	}
 }
@@ -140,7 +140,7 @@ func TestOptionPositions(t *testing.T) {
 		t.Fatal(err)
 	}
 	for option, line := range map[string]int{"cluster": 1, `account "$G"`: 4, "cluster_name": 2, "pool_size": 3} {
-		if at, ok := s.Where(option); !ok || at.Line != line {
+		if at, ok := s.Position(option); !ok || at.Line != line {
 			t.Errorf("%s is at %v", option, at)
 		}
 	}

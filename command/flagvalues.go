@@ -47,7 +47,7 @@ func (v monitorPortValue) Set(text string) error {
 	if err := (portValue{port: &n}).Set(text); err != nil {
 		return fmt.Errorf("%w; 0 is off", err)
 	}
-	v.monitor.Ask()
+	v.monitor.ClearDefault()
 	*v.port = n
 	return nil
 }

@@ -22,7 +22,7 @@ type listener struct {
 // operating system would report only that the address is in use.
 func (s *settings) checkListeners() error {
 	if host, port, err := net.SplitHostPort(s.Node.Host); err == nil {
-		if _, inFile := s.Where("addr"); inFile {
+		if _, inFile := s.Position("addr"); inFile {
 			return fmt.Errorf("host: takes no port, write listen: %q instead", s.Node.Host)
 		}
 		return fmt.Errorf("addr: takes no port, write -a %s -p %s", cmp.Or(host, node.DefaultHost), port)
@@ -43,7 +43,7 @@ func (s *settings) checkListeners() error {
 				continue
 			}
 			text := fmt.Sprintf("%s: %d is already the port for %s, choose another", l.option, l.port, other.purpose)
-			if _, inFile := s.Where(l.option); l.option == "cluster" && !inFile {
+			if _, inFile := s.Position(l.option); l.option == "cluster" && !inFile {
 				text += clusterExample
 			}
 			return errors.New(text)

@@ -102,7 +102,7 @@ func (l *serverLog) open(s *settings) (output, error) {
 			}
 		}
 		o.handler = handlerTo(o.file)
-		o.rotation = logtext.Rotation{Limit: s.Log.SizeLimit, Files: s.Log.MaxFiles, Note: func(level slog.Level, text string) []byte {
+		o.rotation = logtext.Rotation{MaxSize: s.Log.SizeLimit, MaxFiles: s.Log.MaxFiles, Format: func(level slog.Level, text string) []byte {
 			var line bytes.Buffer
 			_ = handlerTo(&line).Handle(context.Background(), slog.NewRecord(time.Now(), level, text, 0))
 			return line.Bytes()
@@ -128,7 +128,7 @@ func (l *serverLog) open(s *settings) (output, error) {
 func (l *serverLog) swap(to output) (before output) {
 	before, l.output = l.output, to
 	if to.file != nil {
-		to.file.Rotate(to.rotation)
+		to.file.SetRotation(to.rotation)
 	}
 	l.to.Set(to.handler)
 	return before

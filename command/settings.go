@@ -78,9 +78,9 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 		return nil, nil, err
 	}
 	warnings = append(warnings, missing...)
-	set.Visit(func(f *flag.Flag) { s.Forget(f.Name) })
+	set.Visit(func(f *flag.Flag) { s.ForgetPosition(f.Name) })
 	s.applyFlags()
-	at, _ := s.Where("allow_non_tls")
+	at, _ := s.Position("allow_non_tls")
 	switch f := s.TLS; {
 	case !s.AllowPlain:
 	case f == nil:
@@ -271,12 +271,12 @@ func (s *settings) authenticator() (node.Authenticator, error) {
 func (s *settings) withSource(err error) error {
 	name, text, ok := strings.Cut(err.Error(), ": ")
 	if web, ok := strings.CutPrefix(name, "websocket "); ok {
-		if _, found := s.Where(name); !found {
+		if _, found := s.Position(name); !found {
 			name = webSocketFlag(web)
 		}
 	}
 	option := strings.TrimLeft(name, "-")
-	at, found := s.Where(option)
+	at, found := s.Position(option)
 	switch {
 	case !ok, !found && (option != name || strings.Contains(name, " ") || name == strings.ToUpper(name)):
 		return err

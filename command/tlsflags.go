@@ -46,7 +46,7 @@ func (s *settings) applyTLSFlags() {
 		s.TLS = nil
 		s.Auth.MapCertificates = false
 	case t.on, f.CertFile != "", f.KeyFile != "", f.CAFile != "", f.Verify:
-		if _, inFile := s.Where("tls"); s.TLS == nil || !inFile || f.Verify && !s.TLS.Verify {
+		if _, inFile := s.Position("tls"); s.TLS == nil || !inFile || f.Verify && !s.TLS.Verify {
 			f.AllowPlain = f.AllowPlain && f.HasCertificate() // a flag requests TLS from this server, not from a proxy
 		}
 		s.TLS = f
@@ -55,7 +55,7 @@ func (s *settings) applyTLSFlags() {
 
 // tlsError attributes an error of certs.Load to the configuration file or to a flag.
 func (s *settings) tlsError(err error) error {
-	if _, inFile := s.Where("tls"); inFile {
+	if _, inFile := s.Position("tls"); inFile {
 		if !s.TLS.HasCertificate() && !s.AllowPlain {
 			err = fmt.Errorf("%w; behind a proxy that terminates TLS, add allow_non_tls: true", err)
 		}

@@ -94,7 +94,7 @@ func unknownCommand(app *cli.App, typed string) error {
 	hint := "see shoal --help"
 	switch {
 	case strings.Contains(typed, "@"):
-		typed = config.ShownURL(typed) // may be a stray URL of --routes, with a password
+		typed = config.RedactURL(typed) // may be a stray URL of --routes, with a password
 	case slices.Contains([]string{"server", "serve", "start", "run"}, typed):
 		hint = "shoal alone starts a server, as in shoal -p 4222"
 	case typed == "stop":

@@ -66,7 +66,7 @@ func (s *settings) prepareWebSocket() (err error) {
 		shared.HandshakeFirst, shared.HandshakeDelay, shared.AllowPlain, shared.RateLimit = false, 0, false, 0
 		files = &shared
 	}
-	if _, inFile := s.Where("websocket"); files == nil && !w.NoTLS && !inFile {
+	if _, inFile := s.Position("websocket"); files == nil && !w.NoTLS && !inFile {
 		return errors.New("--ws_port: there is no certificate, give --tlscert and --tlskey, or --ws_no_tls to serve clients without TLS")
 	}
 	if w.TLS, err = tlsOptions(files, certs.Load); err != nil {

@@ -28,8 +28,8 @@ type Load struct {
 
 // Limit describes the bottleneck of a run.
 type Limit struct {
-	// Who identifies the bottleneck.
-	Who Bottleneck `json:"who"`
+	// Bottleneck identifies the bottleneck.
+	Bottleneck Bottleneck `json:"who"`
 	// Client means that the results measure this client rather than the server.
 	Client bool `json:"client"`
 	// Reason is a sentence that explains the bottleneck.

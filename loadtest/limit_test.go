@@ -30,7 +30,7 @@ func TestFindLimit(t *testing.T) {
 		r := &Result{Mode: PubSub, Load: calm}
 		tt.change(r)
 		got := r.findLimit()
-		if got.Who != tt.who || got.Client != (tt.who == LimitClient) || !strings.Contains(got.Reason, tt.says) {
+		if got.Bottleneck != tt.who || got.Client != (tt.who == LimitClient) || !strings.Contains(got.Reason, tt.says) {
 			t.Errorf("%s: got %+v", tt.name, got)
 		}
 	}

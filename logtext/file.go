@@ -58,7 +58,7 @@ func (f *File) Write(line []byte) (int, error) {
 		lines := bytes.Count(line, []byte{'\n'})
 		f.lost, f.totalLost, f.err = f.lost+lines, f.totalLost+lines, err
 	}
-	if f.rotation.Limit > 0 && f.size > f.rotation.Limit {
+	if f.rotation.MaxSize > 0 && f.size > f.rotation.MaxSize {
 		f.rotate()
 	}
 	return n, err

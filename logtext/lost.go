@@ -46,13 +46,13 @@ func (f *File) resume() error {
 	if f.lost == 0 {
 		return nil
 	}
-	if f.rotation.Note != nil {
+	if f.rotation.Format != nil {
 		lines := "lines are"
 		if f.lost == 1 {
 			lines = "line is"
 		}
 		text := fmt.Sprintf("%d %s missing here, because of: %v", f.lost, lines, f.err)
-		if _, err := f.write(f.rotation.Note(slog.LevelWarn, text)); err != nil {
+		if _, err := f.write(f.rotation.Format(slog.LevelWarn, text)); err != nil {
 			return err
 		}
 	}

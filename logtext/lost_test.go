@@ -24,7 +24,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.Rotate(Rotation{Note: note})
+	f.SetRotation(Rotation{Format: note})
 	write(t, f, "one\n")
 	real := f.file
 	f.file = full
@@ -59,7 +59,7 @@ func TestRemovedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.Rotate(Rotation{Note: note})
+	f.SetRotation(Rotation{Format: note})
 	remove := func(path string) {
 		if err := os.RemoveAll(path); err != nil {
 			t.Fatal(err)

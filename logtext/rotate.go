@@ -14,19 +14,19 @@ import (
 
 // Rotation configures when a [File] is rotated and how many files are kept.
 type Rotation struct {
-	// Limit is the size in bytes above which the file is rotated. 0 disables rotation.
-	Limit int
-	// Files is the maximum number of files, including the current one. 0 means no limit.
-	Files int
-	// Note formats one of the File's own messages as a log line, including the newline.
-	Note func(level slog.Level, text string) []byte
+	// MaxSize is the size in bytes above which the file is rotated. 0 disables rotation.
+	MaxSize int
+	// MaxFiles is the maximum number of files, including the current one. 0 means no limit.
+	MaxFiles int
+	// Format formats one of the File's own messages as a log line, including the newline.
+	Format func(level slog.Level, text string) []byte
 }
 
 // backupLayout is the time layout of a backup file's suffix.
 const backupLayout = "2006.01.02.15.04.05.000000000"
 
-// Rotate sets the rotation policy. Only regular files are rotated.
-func (f *File) Rotate(r Rotation) {
+// SetRotation sets the rotation policy. Only regular files are rotated.
+func (f *File) SetRotation(r Rotation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.rotation = r
@@ -59,7 +59,7 @@ func (f *File) rotate() {
 	} else {
 		f.log(slog.LevelInfo, fmt.Sprintf("Rotated log, backup saved as %q", old))
 	}
-	if f.rotation.Files > 0 {
+	if f.rotation.MaxFiles > 0 {
 		f.purge()
 	}
 }
@@ -80,7 +80,7 @@ func (f *File) purge() {
 		}
 	}
 	slices.Sort(old)
-	for _, path := range old[:max(0, len(old)-(f.rotation.Files-1))] {
+	for _, path := range old[:max(0, len(old)-(f.rotation.MaxFiles-1))] {
 		if err := os.Remove(path); err != nil {
 			f.log(slog.LevelError, fmt.Sprintf("Cannot remove an old log file: %v", err))
 			return
@@ -91,7 +91,7 @@ func (f *File) purge() {
 
 // log writes one of the File's own messages. The caller holds mu.
 func (f *File) log(level slog.Level, text string) {
-	if f.rotation.Note != nil {
-		_, _ = f.write(f.rotation.Note(level, text))
+	if f.rotation.Format != nil {
+		_, _ = f.write(f.rotation.Format(level, text))
 	}
 }

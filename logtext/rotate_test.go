@@ -18,7 +18,7 @@ func openRotating(t *testing.T, path string, limit, files int) *File {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { f.Close() })
-	f.Rotate(Rotation{Limit: limit, Files: files, Note: func(level slog.Level, text string) []byte {
+	f.SetRotation(Rotation{MaxSize: limit, MaxFiles: files, Format: func(level slog.Level, text string) []byte {
 		return fmt.Appendf(nil, "%s %s\n", levelName(level), text)
 	}})
 	return f
@@ -86,14 +86,14 @@ func TestRotate(t *testing.T) {
 		t.Error("the purge was not logged")
 	}
 
-	f.Rotate(Rotation{})
+	f.SetRotation(Rotation{})
 	for range 20 {
 		write(t, f, line)
 	}
 	if again := files(t, dir); !slices.Equal(again, names) {
 		t.Errorf("without a limit it is rotated: %v", again)
 	}
-	f.Rotate(Rotation{Limit: 1, Files: 1})
+	f.SetRotation(Rotation{MaxSize: 1, MaxFiles: 1})
 	write(t, f, line)
 	if again := files(t, dir); len(again) != len(others)+1 {
 		t.Errorf("with one file there are %v", again)
@@ -146,7 +146,7 @@ func TestRotateDeletedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, f, "the first line\n")
-	f.Rotate(Rotation{})
+	f.SetRotation(Rotation{})
 	write(t, f, "2\n")
 	const want = "WRN Began a new log file, the old one was deleted or renamed\n2\n"
 	if got := read(t, path); got != want {

@@ -17,7 +17,7 @@ const leavePingInterval = 2 * time.Millisecond
 
 // Leave announces that this node leaves the cluster. It then keeps responding briefly (half a second with the
 // LAN profile) for members that have not received the announcement yet. notified lists the IDs of members
-// that were informed outside gossip and call [Cluster.Leaves]. Leave does not wait for them, or for members
+// that were informed outside gossip and call [Cluster.MarkLeaving]. Leave does not wait for them, or for members
 // that are leaving too. Unresponsive members add at most twice the profile's broadcast timeout.
 //
 // The caller must still call Close. The peers file is kept, so that a restarted server finds its cluster.

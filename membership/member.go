@@ -82,7 +82,7 @@ type Member struct {
 	minSuspect uint32 // suspicions of lower incarnations are ignored, because it has responded
 	// locallyDead means that this node has detected the member's failure and serf has not yet.
 	locallyDead  bool
-	lastResponse time.Time // see [Cluster.Heard]
+	lastResponse time.Time // see [Cluster.LastResponse]
 }
 
 // IsLive reports whether the member is live, that is, Alive or Suspect.

@@ -17,7 +17,7 @@ type Options struct {
 	// ID is the server's ID, 56 capital letters and digits. It identifies the server in gossip. It must be
 	// new at every start, so that gossip about a dead process does not affect its successor.
 	ID string
-	// Name is the server's display name. Nameless means that the name is generated rather than configured,
+	// Name is the server's display name. GeneratedName means that the name is generated rather than configured,
 	// and may not be unique.
 	Name          string
 	GeneratedName bool
@@ -47,7 +47,7 @@ type Options struct {
 	// Packets is the UDP socket for gossip. The caller closes it after [Cluster.Close]. If it is nil, packets
 	// are sent over streams.
 	Packets net.PacketConn
-	// Dial opens a stream to a gossip address. The server there must pass its end to [Cluster.Stream].
+	// Dial opens a stream to a gossip address. The server there must pass its end to [Cluster.ServeStream].
 	// configured reports whether the address is a seed from Join or [Cluster.Join]; any other address may
 	// come from forged gossip. If the server does not gossip with this one, the error wraps [ErrNoGossip].
 	Dial func(ctx context.Context, addr string, configured bool) (net.Conn, error)
@@ -118,7 +118,7 @@ func (o *Options) tags(now time.Time) (map[string]string, error) {
 		tagBoot: encodeTime(now),
 	}
 	if o.GeneratedName {
-		tags[tagNameless] = "1"
+		tags[tagGeneratedName] = "1"
 	}
 	for k, v := range tags {
 		if v == "" {

@@ -16,17 +16,17 @@ import (
 // full sync. The encoded map must fit in 512 bytes, and longer tags mean fewer messages per packet. So this
 // package uses one-letter keys. Longer keys belong to the caller.
 const (
-	tagName     = "n"
-	tagNameless = "g" // present if the name is generated
-	tagCluster  = "c" // prefixed with '~' unless the name is configured
-	tagVersion  = "v"
-	tagProtocol = "p" // supported versions of tags and queries, such as "1-2"
-	tagState    = "s" // one of stateLetters
-	tagRoute    = "r" // ":port" stands for the member's gossip IP address
-	tagClient   = "u"
-	tagMonitor  = "m"
-	tagBoot     = "b" // milliseconds since 1970, base 36
-	tagRing     = "k" // generation of the member's keys, base 36
+	tagName          = "n"
+	tagGeneratedName = "g" // present if the name is generated
+	tagCluster       = "c" // prefixed with '~' unless the name is configured
+	tagVersion       = "v"
+	tagProtocol      = "p" // supported versions of tags and queries, such as "1-2"
+	tagState         = "s" // one of stateLetters
+	tagRoute         = "r" // ":port" stands for the member's gossip IP address
+	tagClient        = "u"
+	tagMonitor       = "m"
+	tagBoot          = "b" // milliseconds since 1970, base 36
+	tagRing          = "k" // generation of the member's keys, base 36
 )
 
 // The range of tag and query versions that this build supports.
@@ -44,13 +44,13 @@ const (
 
 // maxTagLengths limits the value of each of this package's tags.
 var maxTagLengths = map[string]int{
-	tagName: 64, tagNameless: 1, tagCluster: 64, tagVersion: 24, tagProtocol: 8, tagState: 1,
+	tagName: 64, tagGeneratedName: 1, tagCluster: 64, tagVersion: 24, tagProtocol: 8, tagState: 1,
 	tagRoute: 72, tagClient: 72, tagMonitor: 72, tagBoot: 13, tagRing: 13,
 }
 
 // tagNames holds the names of the tags for error messages.
 var tagNames = map[string]string{
-	tagName: "server name", tagNameless: "generated-name flag", tagCluster: "cluster name", tagVersion: "version", tagProtocol: "protocol range",
+	tagName: "server name", tagGeneratedName: "generated-name flag", tagCluster: "cluster name", tagVersion: "version", tagProtocol: "protocol range",
 	tagState: "state", tagRoute: "route address", tagClient: "client address", tagMonitor: "monitor address",
 	tagBoot: "boot time", tagRing: "key generation",
 }
@@ -139,7 +139,7 @@ func decodeTags(tags map[string]string, at netip.AddrPort, m *Member) error {
 			return fmt.Errorf("%s cannot be printed", tagLabel(k))
 		}
 	}
-	m.Name, m.GeneratedName, m.Version = tags[tagName], tags[tagNameless] != "", tags[tagVersion]
+	m.Name, m.GeneratedName, m.Version = tags[tagName], tags[tagGeneratedName] != "", tags[tagVersion]
 	m.Cluster, m.ClusterConfigured = strings.TrimPrefix(tags[tagCluster], "~"), !strings.HasPrefix(tags[tagCluster], "~")
 	state := strings.Index(stateLetters, tags[tagState])
 	if len(tags[tagState]) != 1 || state < 0 {

@@ -93,7 +93,7 @@ func sample() *loadtest.Result {
 		Histogram: []loadtest.Bar{{From: 0, To: 200_000, Count: 1}, {From: 200_000, To: 10_000_000, Count: 99_999_999_999}},
 		Checks:    loadtest.Checks{Lost: 1_234_567, Duplicated: 2, Reordered: 3, Foreign: 4},
 		Load:      loadtest.Load{Cores: 2, CoresUsed: 1.9},
-		Limit:     loadtest.Limit{Who: loadtest.LimitClient, Client: true, Reason: "The client is the limit, not the server: it used 1.9 of 2 cores."},
+		Limit:     loadtest.Limit{Bottleneck: loadtest.LimitClient, Client: true, Reason: "The client is the limit, not the server: it used 1.9 of 2 cores."},
 		Error:     "what went wrong",
 	}
 }

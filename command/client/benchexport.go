@@ -64,7 +64,7 @@ func writeCSV(out io.Writer, r *loadtest.Result) error {
 	long("foreign", r.Checks.Foreign)
 	whole("cores", r.Load.Cores)
 	number("cores_used", r.Load.CoresUsed)
-	column("limit", string(r.Limit.Who))
+	column("limit", string(r.Limit.Bottleneck))
 	column("client_is_limit", strconv.FormatBool(r.Limit.Client))
 	column("error", r.Error)
 

@@ -68,7 +68,7 @@ func (f *Limiter) digest(ip string, texts ...string) digest {
 	return digest(mac.Sum(nil))
 }
 
-// IsSuspect reports whether the attempt is likely a guess; see [Failures.Suspects].
+// IsSuspect reports whether the attempt is likely a guess; see [Limiter.IsSuspect].
 func (a *Attempt) IsSuspect() bool { return !a.exempt && a.failures.IsSuspect(a.ip, time.Now()) }
 
 // Try calls login and returns its error. After too many failures it skips login and returns an error that

@@ -19,7 +19,7 @@ type Credentials struct {
 	Certificate *x509.Certificate
 	// ConnectionType is the type of the client's connection. Empty means STANDARD.
 	ConnectionType string
-	// Suspect reports whether the client's address is likely guessing; see [Failures.Suspects]. If so, its
+	// Suspect reports whether the client's address is likely guessing; see [Limiter.IsSuspect]. If so, its
 	// hash runs slowly and outside the regular queue. Nil means not suspect.
 	Suspect func() bool
 }

@@ -19,7 +19,7 @@ func guess(f *Limiter, ip string, now time.Time) bool {
 	return true
 }
 
-func TestFailures(t *testing.T) {
+func TestLimiter(t *testing.T) {
 	const ip = "192.0.2.1"
 	f := NewLimiter()
 	now := time.Now()
@@ -229,7 +229,7 @@ func TestNetwork(t *testing.T) {
 	}
 }
 
-func TestFailuresAreBounded(t *testing.T) {
+func TestLimiterIsBounded(t *testing.T) {
 	f := NewLimiter()
 	now := time.Now()
 	for range guessBurst {

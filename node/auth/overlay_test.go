@@ -15,7 +15,7 @@ func newUsers(t *testing.T, c auth.Config) *auth.Users {
 	return u
 }
 
-func TestBesides(t *testing.T) {
+func TestOverlay(t *testing.T) {
 	extra := newUsers(t, auth.Config{Users: []auth.User{{Name: "sys", Password: "s", Account: "$SYS"}}})
 	token := newUsers(t, auth.Config{Token: "t"})
 	list := newUsers(t, auth.Config{Users: []auth.User{{Name: "a", Password: "p", Account: "A"}}, NoAuthUser: "a"})
@@ -58,8 +58,8 @@ func TestBesides(t *testing.T) {
 	}
 }
 
-// TestBesidesChange adds or removes a system user while clients are connected.
-func TestBesidesChange(t *testing.T) {
+// TestOverlayChange adds or removes a system user while clients are connected.
+func TestOverlayChange(t *testing.T) {
 	extra := newUsers(t, auth.Config{Users: []auth.User{{Name: "sys", Password: "s", Account: "$SYS"}}})
 	other := newUsers(t, auth.Config{Users: []auth.User{{Name: "sys", Password: "new", Account: "$SYS"}}})
 	list := newUsers(t, auth.Config{Users: []auth.User{{Name: "a", Password: "p"}, {Name: "e", Password: "p", Account: "E"}}})

@@ -165,7 +165,7 @@ func secretOf(e *userEntry) *string {
 	return &e.user.Password
 }
 
-// Cost returns the cost of checking the credentials; see [Attempt]. It is [Free] if the result is cached or
+// Cost returns the cost of checking the credentials; see [Attempt]. It is [CostFree] if the result is cached or
 // the same check is running.
 func (u *Users) Cost(c Credentials) Cost {
 	c = u.relevant(c)

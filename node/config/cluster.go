@@ -67,7 +67,7 @@ func (b *block) routes(o *node.ClusterOptions) {
 		case err != nil:
 			b.fail(b.settings.keys[b.path+"routes"], "routes", "%v", err)
 		case seen[u.String()]:
-			b.warnf(b.settings.keys[b.path+"routes"], "%sroutes: %s is listed twice", b.path, ShownURL(text))
+			b.warnf(b.settings.keys[b.path+"routes"], "%sroutes: %s is listed twice", b.path, RedactURL(text))
 		default:
 			seen[u.String()] = true
 			o.Routes = append(o.Routes, u)

@@ -61,8 +61,8 @@ type Monitor struct {
 	Optional bool
 }
 
-// Ask clears the default address, so that an explicit one can replace it.
-func (m *Monitor) Ask() {
+// ClearDefault clears the default address, so that an explicit one can replace it.
+func (m *Monitor) ClearDefault() {
 	if m.Optional {
 		*m = Monitor{BasePath: m.BasePath}
 	}
@@ -127,9 +127,9 @@ func Load(path string, ignoreUnsupported bool) (*Settings, []Warning, error) {
 	return s, warnings, nil
 }
 
-// Where returns the position of an option in the file. option is a key path such as cluster.pool_size, or the
+// Position returns the position of an option in the file. option is a key path such as cluster.pool_size, or the
 // name used in errors about [node.Options].
-func (s *Settings) Where(option string) (Position, bool) {
+func (s *Settings) Position(option string) (Position, bool) {
 	for _, path := range pathsOf(option) {
 		if at, ok := s.keys[path]; ok {
 			return at, true
@@ -138,8 +138,8 @@ func (s *Settings) Where(option string) (Position, bool) {
 	return Position{}, false
 }
 
-// Forget removes the file position of an option that was overridden, so that errors do not point to the file.
-func (s *Settings) Forget(option string) {
+// ForgetPosition removes the file position of an option that was overridden, so that errors do not point to the file.
+func (s *Settings) ForgetPosition(option string) {
 	for _, path := range pathsOf(option) {
 		delete(s.keys, path)
 	}

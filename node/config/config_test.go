@@ -349,7 +349,7 @@ func TestIncludes(t *testing.T) {
 	if s.Node.Port != 4333 || s.Node.MaxPayload != 5 || s.Node.Cluster.Name != "x" || s.Node.Cluster.Port != 7000 {
 		t.Errorf("got %+v", s.Node)
 	}
-	if at, ok := s.Where("max_payload"); !ok || at.File != filepath.Join(dir, "sub/b.conf") || at.Line != 1 {
+	if at, ok := s.Position("max_payload"); !ok || at.File != filepath.Join(dir, "sub/b.conf") || at.Line != 1 {
 		t.Errorf("max_payload is at %v", at)
 	}
 	for name, want := range map[string]string{
