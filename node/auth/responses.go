@@ -48,7 +48,11 @@ func (r *Responses) Track(reply string, now time.Time) {
 	if old := r.open[reply]; old != nil && r.rule.Max > 0 && !r.expired(old, now) {
 		p.left = min(p.left+old.left, maxResponseBytes)
 	}
-	r.open[reply] = p
+	r.add(p, now)
+}
+
+func (r *Responses) add(p *response, now time.Time) {
+	r.open[p.subject] = p
 	r.order = append(r.order, p)
 	r.bytes += p.size()
 	r.prune(now)
@@ -108,3 +112,24 @@ func (r *Responses) expired(p *response, now time.Time) bool {
 }
 
 func (p *response) size() int { return len(p.subject) + responseOverhead }
+
+// Each calls f for every open reply subject, the oldest first, with the number of responses left. f must not use r.
+func (r *Responses) Each(f func(reply string, left int, expires time.Time)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range r.order {
+		if r.open[p.subject] == p {
+			f(p.subject, p.left, p.expires)
+		}
+	}
+}
+
+// Restore opens a reply subject that [Responses.Each] has reported. If the old rule had no maximum, that of r applies.
+func (r *Responses) Restore(reply string, left int, expires, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if left <= 0 {
+		left = r.rule.Max
+	}
+	r.add(&response{reply, left, expires}, now)
+}

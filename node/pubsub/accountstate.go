@@ -1,6 +1,12 @@
 package pubsub
 
-import "time"
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+)
 
 // AccountState describes an account as plain data, without its configuration.
 type AccountState struct {
@@ -15,7 +21,8 @@ type AccountState struct {
 // PendingReply is a response that a service still has to send to another account.
 type PendingReply struct {
 	// Subject is the reply subject in the service's account. To is the one in Account, which waits for it.
-	Subject, Account, To string
+	Subject, Account string
+	To               RawString
 	// Once says that there is one response. Otherwise each response moves Expires to Threshold after it.
 	Once      bool
 	Threshold time.Duration
@@ -27,7 +34,49 @@ func (b *Broker) AccountStates() []AccountState {
 	var list []AccountState
 	for _, info := range b.describeAccounts() {
 		r := &b.accounts.get(info.Name).replies
-		list = append(list, AccountState{AccountInfo: info, ReplyPrefix: r.prefix, Replies: r.pending()})
+		list = append(list, AccountState{AccountInfo: info, ReplyPrefix: *r.prefix.Load(), Replies: r.pending()})
 	}
 	return list
+}
+
+// RestoreAccounts takes over the counters and the pending replies of another broker's accounts. It may be called
+// once, before clients and routes are served. After an error nothing has changed.
+func (b *Broker) RestoreAccounts(states []AccountState) error {
+	names := make(map[string]bool)
+	if err := firstInvalid(requireEach("accounts", states, func(s *AccountState) string {
+		return cmp.Or(s.invalidField(), require("Name", addOnce(names, s.Name)))
+	})); err != nil {
+		return err
+	}
+	for _, s := range states {
+		if a := b.accounts.get(s.Name); a != nil && a.replies.isUsed() {
+			return invalidState("account %q already uses another ReplyPrefix", s.Name)
+		}
+		for _, r := range s.Replies {
+			if !names[r.Account] && !b.accounts.has(r.Account) {
+				return invalidState("Replies of account %q: Account %q is unknown", s.Name, r.Account)
+			}
+		}
+	}
+	if b.restored.Swap(true) {
+		return errors.New("pubsub: the accounts are already restored")
+	}
+	b.accounts.add(slices.Collect(maps.Keys(names))...)
+	for _, s := range states {
+		b.accounts.get(s.Name).restore(&s)
+	}
+	b.interest.announce(b.Engine)
+	return nil
+}
+
+func (a *account) restore(s *AccountState) {
+	routed := traffic{inMsgs: s.RouteInMsgs, inBytes: s.RouteInBytes, outMsgs: s.RouteOutMsgs, outBytes: s.RouteOutBytes}
+	a.broker.sessions.addTraffic(a, traffic{inMsgs: s.InMsgs, inBytes: s.InBytes, outMsgs: s.OutMsgs, outBytes: s.OutBytes}, routed)
+	a.count(&routed)
+	a.slowConsumers.Add(s.SlowConsumers)
+	a.replies.prefix.Store(new(s.ReplyPrefix))
+	for _, r := range s.Replies {
+		a.replies.add(r.Subject, &owed{to: a.broker.accounts.get(r.Account), subject: string(r.To), once: r.Once, threshold: r.Threshold, until: r.Expires}, time.Now())
+	}
+	a.index.Invalidate(">") // readers cache whether a subject has the reply prefix
 }

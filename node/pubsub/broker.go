@@ -28,7 +28,7 @@ type Broker struct {
 	accounts accounts
 	interest interest
 	sessions sessions
-	lastID   atomic.Uint64
+	restored atomic.Bool // RestoreAccounts has succeeded
 
 	works      sync.Pool // of *publisher
 	seed       maphash.Seed

@@ -31,7 +31,7 @@ type Client struct {
 func (c *Client) Open(b *Broker, nc net.Conn, h Handler) {
 	c.client = c
 	c.verbose, c.pedantic = wire.DefaultConnect.Verbose, wire.DefaultConnect.Pedantic
-	c.open(b, nc, b.lastID.Add(1), h, &b.limits.client)
+	c.open(b, nc, b.sessions.newID(), h, &b.limits.client)
 	b.accounts.global.clients.Add(1)
 	b.sessions.addClient(c)
 }

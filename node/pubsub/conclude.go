@@ -14,12 +14,21 @@ import (
 func (c *Session) conclude(err error) {
 	c.End(endingOf(err))
 	e := c.Ending()
+	if d := c.pendingDetach(); d != nil { // the reader failed before it could serve the request
+		e = endingOf(err)
+		defer d.complete(err)
+	}
 	subscriptions := c.leaveDelivery()
 	var lastLine []byte
 	if e.Text != "" {
 		lastLine = wire.AppendErr(nil, e.Text)
 	}
 	c.Close(lastLine, c.readRest)
+	c.reportClosed(e, subscriptions)
+}
+
+// reportClosed unregisters the session and tells its handler.
+func (c *Session) reportClosed(e *transport.Ending, subscriptions int) {
 	if c.isRoute {
 		c.unregister()
 		c.handler.Closed(e, subscriptions)

@@ -32,7 +32,7 @@ func (c *cache) detourOf(subject []byte) *detour {
 			d.services = append(d.services, s)
 		}
 	}
-	d.reply = hasPrefix(subject, c.account.replies.prefix)
+	d.reply = hasPrefix(subject, *c.account.replies.prefix.Load())
 	if d.mapping == nil && len(d.services) == 0 && !d.reply {
 		return nil
 	}

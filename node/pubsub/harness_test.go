@@ -10,6 +10,7 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/transport"
+	"shoal/node/transport/memnet"
 	"shoal/wire"
 	"shoal/wire/wiretest"
 )
@@ -89,14 +90,14 @@ func newClient(b *Broker, nc net.Conn) *Client {
 
 // dial connects a client in memory, and sends the given bytes.
 func dial(t testing.TB, b *Broker, send string) (*wiretest.Conn, *Client) {
-	ours, theirs := net.Pipe()
+	ours, theirs := memnet.Pipe()
 	c := newClient(b, ours)
 	return serve(t, &c.Session, theirs, send), c
 }
 
 // dialRoute connects a trusted peer in memory.
 func dialRoute(t testing.TB, b *Broker) (*wiretest.Conn, *Route) {
-	ours, theirs := net.Pipe()
+	ours, theirs := memnet.Pipe()
 	r := new(Route)
 	r.Open(b, ours, testHandler{&r.Session})
 	return serve(t, &r.Session, theirs, "CONNECT {}\r\n"), r

@@ -144,8 +144,8 @@ func (i *interest) send(pool *transport.Engine) {
 	}
 }
 
-// snapshot sends everything to r that it carries, which from now on hears of all changes.
-func (i *interest) snapshot(r *Route) {
+// attach sends everything to r that it carries, which from now on hears of all changes.
+func (i *interest) attach(r *Route, known []InterestState) {
 	pool := r.broker.Engine
 	i.sending.Lock()
 	defer i.sending.Unlock()
@@ -156,7 +156,25 @@ func (i *interest) snapshot(r *Route) {
 		i.audiences = append(i.audiences, &audience{Scope: r.scope})
 	}
 	a := i.audiences[k]
-	i.tell(pool, a, r, nil)
+	stale := make(map[[3]RawString]int, len(known))
+	for _, v := range known {
+		stale[[...]RawString{v.Account, v.Subject, v.Queue}] = v.Weight
+	}
+	i.mu.Lock()
+	for _, t := range i.topics {
+		if key := [...]RawString{RawString(t.account.name), RawString(t.subject), RawString(t.queue)}; t.announced > 0 {
+			if stale[key] != t.announced {
+				a.add(pool, t)
+			}
+			delete(stale, key)
+		}
+	}
+	i.mu.Unlock()
+	for key := range stale {
+		a.add(pool, &topic{topicKey: topicKey{&account{name: string(key[0])}, string(key[1]), string(key[2])}})
+	}
+	r.Send(&a.lines)
+	a.lines.Reset(pool)
 	a.routes = append(a.routes, r)
 }
 
@@ -191,6 +209,25 @@ func (i *interest) tell(pool *transport.Engine, a *audience, r *Route, but *auth
 func (i *interest) leave(r *Route) {
 	i.sending.Lock()
 	defer i.sending.Unlock()
+	i.removeRoute(r)
+}
+
+// detach is leave, and returns the interest that the peer has been sent.
+func (i *interest) detach(r *Route) (known []InterestState) {
+	i.sending.Lock()
+	defer i.sending.Unlock()
+	i.removeRoute(r)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, t := range i.topics {
+		if t.announced > 0 && r.scope.Includes(t.account.name) {
+			known = append(known, InterestState{RawString(t.account.name), RawString(t.subject), RawString(t.queue), t.announced})
+		}
+	}
+	return known
+}
+
+func (i *interest) removeRoute(r *Route) {
 	isIt := func(other *Route) bool { return other == r }
 	for _, a := range i.audiences {
 		a.routes = slices.DeleteFunc(a.routes, isIt)

@@ -210,7 +210,7 @@ func (l *Local) Request(ctx context.Context, m Message) (*Message, error) {
 // from another account always counts.
 func (l *Local) HasInterest(subject string) bool {
 	a := l.session.home.Load()
-	if strings.HasPrefix(subject, a.replies.prefix) {
+	if strings.HasPrefix(subject, *a.replies.prefix.Load()) {
 		return true
 	}
 	var r subjects.Result[*subscription]

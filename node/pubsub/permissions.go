@@ -28,11 +28,16 @@ func (c *Client) keep(s *subscription) bool {
 	}
 	if c.subs.remove(s) {
 		s.takeOut()
-		text := refusedSubscription(s.subject, s.queue) + fmt.Sprintf(" (sid %q)", s.sid)
-		c.Log(slog.LevelError, text)
-		c.SendLine(wire.AppendErr(nil, text))
+		c.reportRevoked(s)
 	}
 	return false
+}
+
+// reportRevoked tells the client that new permissions have ended a subscription.
+func (c *Client) reportRevoked(s *subscription) {
+	text := refusedSubscription(s.subject, s.queue) + fmt.Sprintf(" (sid %q)", s.sid)
+	c.Log(slog.LevelError, text)
+	c.SendLine(wire.AppendErr(nil, text))
 }
 
 // obey has the client keep to rules, nil if it may do everything.

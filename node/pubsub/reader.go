@@ -3,6 +3,7 @@ package pubsub
 import (
 	"errors"
 	"net"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -69,6 +70,8 @@ func (c *Session) serve() {
 		take(c.Hijack())
 	} else if err == errRested {
 		c.broker.Engine.Goroutines.Go(c.serve)
+	} else if d := c.pendingDetach(); d != nil && (err == c.Ending() || errors.Is(err, os.ErrDeadlineExceeded)) {
+		c.detach(d)
 	} else {
 		c.conclude(err)
 	}

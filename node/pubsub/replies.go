@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shoal/node/transport"
@@ -19,7 +20,7 @@ const replyPrefix = "_R_."
 // They all begin alike, so that peers are told of one interest.
 type replies struct {
 	account *account
-	prefix  string // _R_.xxxxxxxx.
+	prefix  atomic.Pointer[string] // _R_.xxxxxxxx.
 
 	mu        sync.Mutex // guards the rest
 	announced bool       // peers know of the prefix
@@ -54,7 +55,7 @@ func randomText(n int) string {
 
 func (r *replies) init(a *account) {
 	r.account = a
-	r.prefix = replyPrefix + randomText(6) + "."
+	r.prefix.Store(new(replyPrefix + randomText(6) + "."))
 	r.sweep.Fire = r.prune
 }
 
@@ -62,7 +63,17 @@ func (r *replies) init(a *account) {
 func (r *replies) expect(o *owed) (subject string, news bool) {
 	now := time.Now()
 	o.until = now.Add(o.threshold)
-	subject = r.prefix + randomText(9)
+	subject = *r.prefix.Load() + randomText(9)
+	return subject, r.add(subject, o, now)
+}
+
+func (r *replies) isUsed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.announced
+}
+
+func (r *replies) add(subject string, o *owed, now time.Time) (news bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.owed == nil {
@@ -84,9 +95,9 @@ func (r *replies) expect(o *owed) (subject string, news bool) {
 	r.owed[subject] = o
 	if news = !r.announced; news {
 		r.announced = true
-		r.account.broker.interest.add(r.account, r.prefix+">", "")
+		r.account.broker.interest.add(r.account, *r.prefix.Load()+">", "")
 	}
-	return subject, news
+	return news
 }
 
 // take returns what a reply is for, nil if it is not awaited.
@@ -154,7 +165,7 @@ func (r *replies) pending() (all []PendingReply) {
 		for e := waiting.Front(); e != nil; e = e.Next() {
 			subject := e.Value.(string)
 			o := r.owed[subject]
-			all = append(all, PendingReply{subject, o.to.name, o.subject, o.once, o.threshold, o.until})
+			all = append(all, PendingReply{subject, o.to.name, RawString(o.subject), o.once, o.threshold, o.until})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b PendingReply) int { return cmp.Compare(a.Account, b.Account) })

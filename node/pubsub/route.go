@@ -44,7 +44,7 @@ type Route struct {
 // Open sets up a zero Route on nc. [Session.Serve] must follow.
 func (r *Route) Open(b *Broker, nc net.Conn, h Handler) {
 	r.route, r.isRoute = r, true
-	r.open(b, nc, b.lastID.Add(1), h, &b.limits.route)
+	r.open(b, nc, b.sessions.newID(), h, &b.limits.route)
 	r.vigil.init(r)
 	b.sessions.addRoute(r)
 }
@@ -74,7 +74,7 @@ func (r *Route) Scope() Scope { return r.scope }
 // Join sends the peer all interest of the broker, and from then on every change.
 func (r *Route) Join() {
 	r.joined.Store(true)
-	r.broker.interest.snapshot(r)
+	r.broker.interest.attach(r, nil)
 }
 
 // Resend sends the peer all interest again, except subjects to which skip allows subscribing.

@@ -50,6 +50,7 @@ type Session struct {
 	remote  atomic.Pointer[Peer] // nil before the other side has introduced itself
 
 	reader
+	detaching       atomic.Pointer[detachRequest]
 	liveness        liveness
 	lastIn          atomic.Int64 // when the last operation came, in Unix nanoseconds
 	inMsgs, inBytes atomic.Uint64

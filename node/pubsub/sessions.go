@@ -15,6 +15,8 @@ type sessions struct {
 	left atomic.Uint64 // how many have ended; caches watch it
 
 	mu         sync.Mutex // guards the rest
+	lastID     uint64
+	reserved   map[uint64]bool // IDs of sessions that are about to be added
 	clients    map[uint64]*Client
 	routes     map[uint64]*Route
 	locals     map[*Local]struct{}
@@ -23,14 +25,50 @@ type sessions struct {
 }
 
 func (t *sessions) init() {
+	t.reserved = make(map[uint64]bool)
 	t.clients, t.routes = make(map[uint64]*Client), make(map[uint64]*Route)
 	t.locals, t.gone = make(map[*Local]struct{}), make(map[*account]*past)
 }
 
-func (t *sessions) addClient(c *Client) {
+// newID reserves an ID that no session has had.
+func (t *sessions) newID() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.lastID++
+	t.reserved[t.lastID] = true
+	return t.lastID
+}
+
+// reserveID reserves the ID of a restored session, and reports false if it is in use.
+func (t *sessions) reserveID(id uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastID = max(t.lastID, id)
+	return t.clients[id] == nil && t.routes[id] == nil && addOnce(t.reserved, id)
+}
+
+func (t *sessions) releaseID(id uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.reserved, id)
+}
+
+// addTraffic adds the traffic that an account had in another broker to the totals.
+func (t *sessions) addTraffic(a *account, clients, routes traffic) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.past(a).traffic.add(clients)
+	t.goneRoutes.traffic.add(routes)
+}
+
+// addClient registers a client. The earlier traffic of a restored client does not count in the totals.
+func (t *sessions) addClient(c *Client) {
+	earlier := c.traffic()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.reserved, c.ID)
 	t.clients[c.ID] = c
+	t.past(c.home.Load()).subtract(earlier)
 }
 
 func (t *sessions) removeClient(c *Client) {
@@ -60,9 +98,12 @@ func (t *sessions) clientConns(yield func(*transport.Conn, string) bool) {
 }
 
 func (t *sessions) addRoute(r *Route) {
+	earlier := r.traffic()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	delete(t.reserved, r.ID)
 	t.routes[r.ID] = r
+	t.goneRoutes.subtract(earlier)
 }
 
 func (t *sessions) removeRoute(r *Route) {

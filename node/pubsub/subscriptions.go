@@ -20,15 +20,8 @@ type Subscription struct {
 }
 
 func (s *subscription) describe() Subscription {
-	return Subscription{
-		Account:    s.account.Load().name,
-		Subject:    s.subject,
-		Queue:      s.queue,
-		SID:        s.sid,
-		Msgs:       s.delivered.Load(),
-		Max:        s.limit.Load(),
-		Connection: s.conn.ID,
-	}
+	v := s.state()
+	return Subscription{string(v.Account), string(v.Subject), string(v.Queue), string(v.SID), v.Msgs, v.Max, s.conn.ID}
 }
 
 // Subscriptions describes the subscriptions of a connection.

@@ -39,6 +39,7 @@ const (
 	ReasonRouteRemoved          Reason = "Route Removed"
 	ReasonTLSHandshake          Reason = "TLS Handshake Failure"
 	ReasonPanic                 Reason = "Internal Error"
+	ReasonDetached              Reason = "Detached"
 	ReasonMissingHeaders        Reason = "No Responders Requires Headers"
 )
 
