@@ -1,6 +1,10 @@
-// Package wiretest generates hostile route traffic for tests.
+// Package wiretest lets tests talk to a server in raw protocol bytes.
 //
-//	input := wiretest.Routed(fuzzBytes, pendingReply)
+//	c := wiretest.Open(t, netConn, wiretest.ConnectQuiet)
+//	c.Send("SUB a 1\r\nPUB a 2\r\nhi\r\n")
+//	c.Want(wiretest.Msg("a", "1", "hi"))
 //
-// The generator is in peer.go.
+// [Eventually] polls for a condition, [Log] collects log output, and [Routed] generates hostile route traffic.
+//
+// Start with conn.go.
 package wiretest
