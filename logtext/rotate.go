@@ -33,7 +33,7 @@ func (f *File) SetRotation(r Rotation) {
 }
 
 // rotate renames the file and starts a new one. If that fails, the old file remains in use, and the next
-// attempt follows after another Limit bytes. The caller holds mu.
+// attempt follows after another MaxSize bytes. The caller holds mu.
 func (f *File) rotate() {
 	f.size = 0
 	old := f.path + "." + time.Now().Format(backupLayout)

@@ -158,7 +158,7 @@ func announced(ratio float64) *rowResult {
 			shoal := nats
 			shoal.Seconds *= ratio
 			r := &rowResult{scenario: s}
-			r.add([2]sample{iShoal: shoal, iNats: nats})
+			r.add([]sample{iShoal: shoal, iNats: nats})
 			return r
 		}
 	}

@@ -25,15 +25,16 @@ const (
 
 // options holds the command-line flags.
 type options struct {
-	quick bool
-	json  bool
-	list  bool
-	only  *regexp.Regexp
-	pairs int
-	procs int
-	shoal string
-	nats  string
-	root  string
+	quick  bool
+	json   bool
+	list   bool
+	only   *regexp.Regexp
+	pairs  int
+	procs  int
+	shoal  string
+	nats   string
+	before string
+	root   string
 }
 
 // Lock the main goroutine to the main thread. It starts all children, and each child dies with the thread
@@ -84,6 +85,7 @@ func parseFlags(args []string) (options, error) {
 	fs.IntVar(&o.procs, "procs", runtime.NumCPU(), "GOMAXPROCS of every server")
 	fs.StringVar(&o.shoal, "shoal", "", "measure this shoal `binary` instead of building it")
 	fs.StringVar(&o.nats, "nats", "", "measure against this nats-server `binary` instead of building it")
+	fs.StringVar(&o.before, "before", "", "also measure this earlier shoal `binary`, and compare the two builds")
 	fs.StringVar(&o.root, "root", "", "root of the shoal repository (found from the working directory)")
 	fs.Usage = func() {
 		fmt.Fprint(fs.Output(), usage)

@@ -31,13 +31,22 @@ type bench struct {
 	tlsConfig string // server configuration for the TLS rows
 }
 
-// Indexes of the two servers in a pair.
+// Indexes of the servers in a round. The third runs only with --before.
 const (
-	iShoal = 0
-	iNats  = 1
+	iShoal  = 0
+	iNats   = 1
+	iBefore = 2
 )
 
-var names = [2]string{"shoal", "nats-server"}
+var names = [...]string{"shoal", "nats-server", "shoal-before"}
+
+// binaries returns the program of each server.
+func (b *bench) binaries() []string {
+	if b.opts.before == "" {
+		return []string{b.shoal, b.nats}
+	}
+	return []string{b.shoal, b.nats, b.opts.before}
+}
 
 // measure runs one row. A delivery fault makes the row invalid but is not an error. An error means that the
 // benchmark cannot continue.
@@ -63,12 +72,13 @@ func (b *bench) measure(ctx context.Context, s scenario) (*rowResult, error) {
 // measureFlow runs the pairs of a message row against one instance of each
 // server, or one mesh of each.
 func (b *bench) measureFlow(ctx context.Context, s scenario, res *rowResult) error {
-	var servers [2]cluster
+	bins := b.binaries()
+	servers := make([]cluster, len(bins))
 	config := s.config
 	if s.tls {
 		config += b.tlsConfig
 	}
-	for i, bin := range []string{b.shoal, b.nats} {
+	for i, bin := range bins {
 		c, err := b.startCluster(ctx, launch{name: names[i], bin: bin, config: config}, max(s.nodes, 1))
 		if err != nil {
 			return err
@@ -99,8 +109,8 @@ func (b *bench) measureFlow(ctx context.Context, s scenario, res *rowResult) err
 	}
 	seconds *= min(stretch, maxStretch)
 	for k := range b.opts.pairs {
-		var got [2]sample
-		for _, i := range order(k) {
+		got := make([]sample, len(bins))
+		for _, i := range order(k, len(bins)) {
 			r, err := b.load(ctx, servers[i], seconds, s.args)
 			if err != nil {
 				return err
@@ -115,10 +125,10 @@ func (b *bench) measureFlow(ctx context.Context, s scenario, res *rowResult) err
 // measureFresh starts new servers for every run. A reused server would recycle freed memory and already have
 // space for the subscriptions.
 func (b *bench) measureFresh(ctx context.Context, s scenario, res *rowResult, once onceFunc) error {
-	bins := [2]string{b.shoal, b.nats}
+	bins := b.binaries()
 	for k := range b.opts.pairs {
-		var got [2]sample
-		for _, i := range order(k) {
+		got := make([]sample, len(bins))
+		for _, i := range order(k, len(bins)) {
 			r, err := once(ctx, launch{name: names[i], bin: bins[i]}, s, res)
 			if err != nil {
 				return err
@@ -147,10 +157,11 @@ func (b *bench) memoryOnce(ctx context.Context, l launch, s scenario, res *rowRe
 	return r, err
 }
 
-// order alternates the servers, so that a drift in machine speed favours neither.
-func order(pair int) [2]int {
-	if pair%2 == 0 {
-		return [2]int{iNats, iShoal}
+// order returns the order of the servers in a round. It alternates, so that a drift in machine speed favours
+// none. The two builds of shoal run next to each other, and take turns to follow nats-server.
+func order(round, servers int) []int {
+	if servers == 2 {
+		return [][]int{{iNats, iShoal}, {iShoal, iNats}}[round%2]
 	}
-	return [2]int{iShoal, iNats}
+	return [][]int{{iNats, iShoal, iBefore}, {iNats, iBefore, iShoal}}[round%2]
 }

@@ -89,6 +89,9 @@ func (r *report) write(w io.Writer) error {
 		t.write(out)
 	}
 	r.writeHeadline(out)
+	if r.opts.before != "" {
+		r.writeChange(out)
+	}
 	return out.Flush()
 }
 
@@ -110,6 +113,27 @@ func (r *report) writeHeadline(out io.Writer) {
 		}
 	}
 	fmt.Fprintf(out, "; highest CPU ratio of all rows %.2fx (%s)\n", worst, name)
+}
+
+// writeChange compares shoal with its earlier build, by the main metric of each row.
+func (r *report) writeChange(out io.Writer) {
+	t := table{head: []string{"against the earlier build", "metric", "now", "before", "ratio"}}
+	var cpu []float64
+	for _, row := range r.rows {
+		if !row.valid() {
+			continue
+		}
+		m := row.scenario.metrics()[0]
+		q := row.ratioTo(iBefore, m.of)
+		t.add(row.scenario.name, m.key, fmt.Sprintf("%.4g", row.median(iShoal, m.of)), fmt.Sprintf("%.4g", row.median(iBefore, m.of)), q.String())
+		if !row.scenario.fresh() {
+			cpu = append(cpu, q.Median)
+		}
+	}
+	t.write(out)
+	if len(cpu) > 0 {
+		fmt.Fprintf(out, "\ngeometric mean of the CPU ratio to the earlier build: %.3fx\n", geomean(cpu))
+	}
 }
 
 // writeJSONSummary writes the last line of the --json output.

@@ -11,12 +11,12 @@ import (
 // rowResult collects the pairs of one row.
 type rowResult struct {
 	scenario scenario
-	pairs    [][2]sample
+	pairs    [][]sample
 	versions map[string]string
 	fault    *faultError
 }
 
-func (r *rowResult) add(p [2]sample) { r.pairs = append(r.pairs, p) }
+func (r *rowResult) add(p []sample) { r.pairs = append(r.pairs, p) }
 
 func (r *rowResult) valid() bool { return r.fault == nil && len(r.pairs) > 0 }
 
@@ -32,10 +32,13 @@ func (r *rowResult) values(i int, f func(sample) float64) []float64 {
 func (r *rowResult) median(i int, f func(sample) float64) float64 { return median(r.values(i, f)) }
 
 // ratio is the spread of shoal/nats-server over the pairs.
-func (r *rowResult) ratio(f func(sample) float64) spread {
+func (r *rowResult) ratio(f func(sample) float64) spread { return r.ratioTo(iNats, f) }
+
+// ratioTo is the spread of the ratio of shoal to another server.
+func (r *rowResult) ratioTo(other int, f func(sample) float64) spread {
 	var v []float64
 	for _, p := range r.pairs {
-		if d := f(p[iNats]); d > 0 {
+		if d := f(p[other]); d > 0 {
 			v = append(v, f(p[iShoal])/d)
 		}
 	}
@@ -223,7 +226,7 @@ func (r *rowResult) writeJSON(w io.Writer) error {
 	}
 	j.PeakRSS = map[string]float64{}
 	j.Runs = map[string][]sample{}
-	for i, name := range names {
+	for i, name := range names[:len(r.pairs[0])] {
 		j.PeakRSS[name] = r.median(i, peakOf)
 		for _, p := range r.pairs {
 			j.Runs[name] = append(j.Runs[name], p[i])

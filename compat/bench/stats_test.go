@@ -69,7 +69,7 @@ func result(s scenario, cpu, rate float64, pairs int) *rowResult {
 		shoal := nats
 		shoal.CPU, shoal.CPUTicks = int64(1e6*cpu), int64(1e6*cpu)
 		shoal.Rate *= rate
-		r.add([2]sample{iShoal: shoal, iNats: nats})
+		r.add([]sample{iShoal: shoal, iNats: nats})
 	}
 	return r
 }
