@@ -1,6 +1,7 @@
 package node
 
 import (
+	"shoal/node/clients"
 	"shoal/node/pubsub"
 	"shoal/node/transport"
 )
@@ -17,6 +18,26 @@ const (
 
 // ReachableHosts returns the hosts at which others reach a listener on host.
 func ReachableHosts(host string) []string { return transport.ReachableHosts(host) }
+
+// The options and descriptions of clients.
+type (
+	Authenticator        = clients.Authenticator
+	WebSocketOptions     = clients.WebSocketOptions
+	WebSocketListenError = clients.WebSocketListenError
+	Connection           = clients.Connection
+	ConnectionQuery      = clients.ConnectionQuery
+	ConnectionState      = clients.ConnectionState
+)
+
+// The states that a [ConnectionQuery] can select.
+const (
+	ConnectionOpen   = clients.ConnectionOpen
+	ConnectionClosed = clients.ConnectionClosed
+	ConnectionAny    = clients.ConnectionAny
+)
+
+// ConnectionOrders returns the sort orders of a [ConnectionQuery].
+func ConnectionOrders() []string { return clients.ConnectionOrders() }
 
 // The options and descriptions of accounts and subscriptions.
 type (

@@ -14,7 +14,7 @@ import (
 func TestAlive(t *testing.T) {
 	n := startNode(t, Options{Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	dial(t, n, "PING\r\n")
-	wiretest.Eventually(t, "it is accepted", func() bool { return n.clients.count() == 1 })
+	wiretest.Eventually(t, "it is accepted", func() bool { return n.clients.Stats().Connections == 1 })
 	alive := func(within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
@@ -24,18 +24,22 @@ func TestAlive(t *testing.T) {
 		t.Errorf("a node that works: %v", err)
 	}
 
-	// Somebody holds the table of clients, and the goroutine of the alarms waits for it.
-	n.clients.mu.Lock()
+	// The alarm goroutine is blocked, as it would be by a lock that is never released.
+	release := make(chan struct{})
+	n.engine.Alarms.Set(&transport.Alarm{Fire: func(time.Time) time.Time {
+		<-release
+		return time.Time{}
+	}}, time.Now().Add(-time.Second))
 	err := alive(50 * time.Millisecond)
-	n.clients.mu.Unlock()
+	close(release)
 	if err == nil {
-		t.Error("a node whose clients cannot be counted passes for alive")
+		t.Error("a node with blocked alarms passes for alive")
 	}
 	if err := alive(wiretest.Timeout); err != nil {
 		t.Errorf("a node that goes on: %v", err)
 	}
 
-	for _, a := range []*transport.Acceptor{&n.clientDoor, &n.routeDoor} {
+	for _, a := range []*transport.Acceptor{&n.routeDoor} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)

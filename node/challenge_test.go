@@ -409,7 +409,7 @@ func TestGuessersOfTheClusterPassword(t *testing.T) {
 			if took := time.Since(began); took < 300*time.Millisecond {
 				t.Errorf("all answers came within %v, none was held back", took)
 			}
-			if n.failures.RecordFailure("127.0.0.1", time.Now()) > 0 {
+			if n.tuning.loginLimiter.RecordFailure("127.0.0.1", time.Now()) > 0 {
 				t.Error("clients of that address are held back")
 			}
 		})

@@ -202,73 +202,8 @@ func TestReloadCutsNobodyWhoLogsIn(t *testing.T) {
 			}
 			close(stop)
 			wg.Wait()
-			wiretest.Eventually(t, "nobody is left", func() bool { return n.clients.count() == 0 })
+			wiretest.Eventually(t, "nobody is left", func() bool { return n.clients.Stats().Connections == 0 })
 			waitForEmptyAccounts(t, n)
-		})
-	}
-}
-
-// TestReloadBeforeLogin has the node change between the moment at which a client connects and that at which it
-// says who it is.
-func TestReloadBeforeLogin(t *testing.T) {
-	user := auth.User{Name: "u", Password: "p", Account: "A", Permissions: only([]string{"a"}, []string{"a"})}
-	guest := auth.User{Name: "guest", Password: "g", Account: "G"}
-	open := (*auth.Config)(nil)
-	closed := &auth.Config{Users: []auth.User{user, guest}}
-	guests := &auth.Config{Users: []auth.User{user, guest}, NoAuthUser: "guest"}
-	const denied = "Permissions Violation for Publish to \"b\""
-	for _, tt := range []struct {
-		name          string
-		before, after *auth.Config
-		send, want    string
-	}{
-		{"user, guests no more", guests, closed, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"guest, guests no more", guests, closed, wiretest.ConnectQuiet, authViolation},
-		{"guest without CONNECT, guests no more", guests, closed, "PING\r\n", authViolation},
-		{"silence, guests no more", guests, closed, "", "-ERR 'Authentication Timeout'\r\n"},
-		{"user, from now on", open, closed, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"nobody, from now on", open, closed, wiretest.ConnectQuiet, authViolation},
-		{"user, with guests from now on", open, guests, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"guest, from now on", closed, guests, wiretest.ConnectQuiet, "PONG\r\n"},
-		{"guest without CONNECT, from now on", closed, guests, "PUB c 0\r\n\r\n", "+OK\r\n+OK\r\nPONG\r\n"},
-		{"user, no more", closed, open, login("u", "p"), "PONG\r\n"},
-		{"nobody, no more", closed, open, wiretest.ConnectQuiet, "PONG\r\n"},
-		{"guest, no more", guests, open, wiretest.ConnectQuiet, "PONG\r\n"},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			configure := func(o *Options, c *auth.Config) {
-				o.Accounts = []AccountOptions{{Name: "A"}, {Name: "G"}}
-				o.Authenticator = nil
-				if c != nil {
-					o.Authenticator = mustUsers(t, *c)
-				} else {
-					o.Accounts = nil
-				}
-			}
-			o := Options{AuthTimeout: wiretest.Timeout}
-			if tt.send == "" {
-				o.AuthTimeout = 50 * time.Millisecond
-			}
-			configure(&o, tt.before)
-			n := startNode(t, o)
-			p := dial(t, n, "")
-			wiretest.Eventually(t, "the client has begun", func() bool {
-				all := n.clients.all()
-				return len(all) == 1 && all[0].begun.Load()
-			})
-			c := n.clients.all()[0]
-			reload(t, n, func(o *Options) { configure(o, tt.after) })
-			limited := n.engine.Alarms.IsSet(&c.login)
-			if want := tt.after == closed; limited != want && tt.send != "" {
-				t.Errorf("that the client has to log in in time is %t", limited)
-			}
-			p.Send(tt.send)
-			if !strings.Contains(tt.want, "PONG") {
-				p.WantEnd(tt.want)
-				return
-			}
-			p.Send("PUB b 0\r\n\r\nPING\r\n")
-			p.Want(tt.want)
 		})
 	}
 }

@@ -1,198 +1,189 @@
 package node
 
 import (
-	"cmp"
-	"maps"
-	"slices"
-	"sync"
+	"errors"
+	"net"
+	"strconv"
 
-	"shoal/node/transport"
-	"shoal/throttle"
+	"shoal/node/auth"
+	"shoal/node/clients"
 	"shoal/wire"
 )
 
-// clients are the connected clients of a node.
-type clients struct {
-	mu        sync.Mutex // guards the rest, and newcomer and loggedIn of each client
-	max       int
-	byID      map[uint64]*client
-	newcomers throttle.Lobby    // those that have not logged in yet
-	loggedIn  int               // how many have
-	closed    *transport.Ending // why nobody may connect any more
-	held      *transport.Ending // why nobody may connect for the time being
-	empty     chan struct{}     // closed when nobody is connected and nobody may connect any more
+// clientOptions returns the part of o that the server for clients needs.
+func (o *Options) clientOptions(t tuning) clients.Options {
+	return clients.Options{
+		Host:             o.Host,
+		Port:             o.Port,
+		Advertise:        o.ClientAdvertise,
+		NoAdvertise:      o.Cluster.NoAdvertise,
+		TLS:              o.TLS,
+		ProxyProtocol:    o.ProxyProtocol,
+		WebSocket:        o.WebSocket,
+		Authenticator:    o.Authenticator,
+		AuthTimeout:      o.AuthTimeout,
+		LoginLimiter:     t.loginLimiter,
+		FirstPing:        t.firstPing,
+		PingInterval:     o.PingInterval,
+		MaxPingsOut:      o.MaxPingsOut,
+		MaxConnections:   o.maxClients(),
+		MinWebRequests:   o.share(),
+		MaxClosedClients: o.MaxClosedClients,
+		MaxPayload:       o.MaxPayload,
+		NoHeaders:        o.NoHeaders,
+		SystemAccount:    o.SystemAccount,
+		Logger:           o.Logger,
+	}
 }
 
-func (t *clients) init(max int) {
-	t.max = max
-	t.byID = make(map[uint64]*client)
-	t.empty = make(chan struct{})
+// clientHost implements [clients.Host].
+type clientHost struct{ n *Node }
+
+func (h clientHost) Info() wire.ServerInfo {
+	n := h.n
+	info := wire.ServerInfo{ID: n.id, Name: n.Name(), Version: ProtocolVersion, LameDuck: n.sendsAway()}
+	if n.options().Cluster.Port != 0 {
+		info.Cluster = n.ClusterName()
+	}
+	return info
 }
 
-// add registers a client, for which a goroutine is going to be started, or says why it is refused. When there are
-// too many, or no descriptor is left for another one, one that has not logged in yet gives way, which may be this one.
-func (t *clients) add(c *client) *transport.Ending {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed != nil {
-		return t.closed
+func (h clientHost) PeerURLs() (tcp, web []string) {
+	for _, r := range h.n.routes.list() {
+		if peer := r.peer(); !r.sendsAway() {
+			tcp, web = append(tcp, peer.ConnectURLs...), append(web, peer.WSConnectURLs...)
+		}
 	}
-	if t.held != nil {
-		return t.held
+	return tcp, web
+}
+
+func (h clientHost) Dashboard() string {
+	if url := h.n.dashboard.Load(); url != nil {
+		return *url
 	}
-	c.newcomer = t.newcomers.Add(c.Addr(), func() { c.End(tooManyClients) })
-	room := t.max - t.loggedIn
-	if c.node.engine.OutOfFiles() {
-		room = min(room, 0)
+	return ""
+}
+
+func (h clientHost) Observer() clients.Observer {
+	if h.n.system == nil {
+		return nil
 	}
-	switch surplus := t.newcomers.Shed(room); surplus {
-	case nil:
-	case c.newcomer:
-		return tooManyClients
-	default:
-		surplus.Evict()
+	return h.n.system.service
+}
+
+// SetDashboard sets the URL of the node's dashboard, or none if url is empty. The node logs the URL when a browser
+// connects to the client port. The browser itself cannot show a response that begins with INFO.
+func (n *Node) SetDashboard(url string) { n.dashboard.Store(&url) }
+
+// Addr returns the address of the client listener, or nil before Start.
+func (n *Node) Addr() net.Addr {
+	addr, _ := n.clients.Addrs()
+	return addr
+}
+
+// WebSocketAddr returns the address of the WebSocket listener, or nil if there is none.
+func (n *Node) WebSocketAddr() net.Addr {
+	_, addr := n.clients.Addrs()
+	return addr
+}
+
+// ClientURL returns a URL for clients on the same machine, such as nats://127.0.0.1:4222. It is empty before Start.
+func (n *Node) ClientURL() string {
+	if n.Addr() == nil {
+		return ""
 	}
-	t.byID[c.ID] = c
-	// Under the lock, so that a node that has refused everybody waits for all who came before.
-	c.node.engine.Goroutines.Add(1)
+	if t := n.options().TLS; t != nil && t.HasCertificate() {
+		return "tls://" + localAddress(n.Addr())
+	}
+	return "nats://" + localAddress(n.Addr())
+}
+
+// WebSocketURL returns a URL for WebSocket clients on the same machine, such as ws://127.0.0.1:8080. It is empty if
+// there is no listener.
+func (n *Node) WebSocketURL() string {
+	if n.WebSocketAddr() == nil {
+		return ""
+	}
+	return n.webScheme() + localAddress(n.WebSocketAddr())
+}
+
+func (n *Node) webScheme() string {
+	if n.options().WebSocket.TLS != nil {
+		return "wss://"
+	}
+	return "ws://"
+}
+
+// localAddress returns the host:port at which programs on the same machine reach a listener.
+func localAddress(addr net.Addr) string {
+	if ip := addr.(*net.TCPAddr).IP; !ip.IsUnspecified() {
+		return withPort(ip.String(), addr)
+	}
+	return withPort("127.0.0.1", addr)
+}
+
+// withPort joins host and the port of a listener.
+func withPort(host string, addr net.Addr) string {
+	return net.JoinHostPort(host, strconv.Itoa(addr.(*net.TCPAddr).Port))
+}
+
+// ConnectURLs returns the host:port of every server as advertised to clients, this node first. It returns none until
+// the node has a peer, and with NoAdvertise.
+func (n *Node) ConnectURLs() []string {
+	urls, _ := n.clients.ConnectURLs()
+	return urls
+}
+
+// WebSocketConnectURLs is ConnectURLs for WebSocket clients.
+func (n *Node) WebSocketConnectURLs() []string {
+	_, urls := n.clients.ConnectURLs()
+	return urls
+}
+
+// Advertise changes the host:port, or only the host, that the node advertises to clients, and notifies the connected
+// ones. An empty string means the listening address.
+func (n *Node) Advertise(hostport string) error {
+	if err := n.clients.Advertise(hostport); err != nil {
+		return err
+	}
+	n.routes.announce()
 	return nil
 }
 
-// tooManyClients is how clients end that are more than may be.
-var tooManyClients = &transport.Ending{Reason: transport.ReasonMaxConnections, Text: wire.TextMaxConnections}
-
-// relocate counts a client at the address that a proxy has told.
-func (t *clients) relocate(c *client) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if c.newcomer.Leave() {
-		c.newcomer = t.newcomers.Add(c.Addr(), c.newcomer.Evict)
+// InProcessConn returns the client side of a connection to the node that uses no socket. It satisfies the
+// InProcessServer option of nats.go. The node must be running.
+func (n *Node) InProcessConn() (net.Conn, error) {
+	if n.Addr() == nil {
+		return nil, errors.New("the node has not been started")
 	}
-}
-
-// confirm has a client that has logged in, or need not, keep its place. It reports false if it has lost that. One that
-// was refused has none to lose, and may yet be heard out.
-func (t *clients) confirm(c *client) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.byID[c.ID] != c {
-		return true
+	ours, theirs := net.Pipe()
+	if err := n.clients.ServeConn(ours); err != nil {
+		return nil, err
 	}
-	if !c.loggedIn && c.newcomer.Leave() {
-		c.loggedIn = true
-		t.loggedIn++
+	return theirs, nil
+}
+
+// Accepting reports whether the connection limit and the free file descriptors allow another client.
+func (n *Node) Accepting() bool { return !n.engine.OutOfFiles() && !n.clients.Stats().Full }
+
+// AuthRequired reports whether every client has a user. That includes a default user for clients without
+// credentials, although INFO then asks for no login. It does not include a guest of the global account.
+func (n *Node) AuthRequired() bool {
+	a := n.options().Authenticator
+	if a == nil {
+		return false
 	}
-	return c.loggedIn
+	guest := a.Anonymous(auth.StandardConnection)
+	return guest == nil || guest.User != "" && guest.User != GlobalAccount
 }
 
-// limit changes how many clients there may be, and ends those that are too many: first some that have not logged
-// in, then the most recent ones.
-func (t *clients) limit(most int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.max = most
-	for c := t.newcomers.Shed(most - t.loggedIn); c != nil; c = t.newcomers.Shed(most - t.loggedIn) {
-		c.Evict()
-	}
-	if t.loggedIn <= most {
-		return
-	}
-	list := slices.DeleteFunc(t.sorted(), func(c *client) bool { return !c.loggedIn })
-	for _, c := range list[max(0, most):] {
-		c.End(tooManyClients)
-	}
+// Connections returns one page of the clients that match q, and the total on all pages.
+func (n *Node) Connections(q ConnectionQuery) (page []Connection, total int) {
+	return n.clients.Connections(q)
 }
 
-// makeRoom ends a client that has not logged in yet, as somebody else needs its descriptor.
-func (t *clients) makeRoom() {
-	if c := t.newcomers.Shed(0); c != nil {
-		c.Evict()
-	}
-}
+// Disconnect ends the connection of a client. It fails if there is no client with that ID.
+func (n *Node) Disconnect(id uint64) error { return n.clients.Disconnect(id) }
 
-// full reports whether as many clients have logged in as may be.
-func (t *clients) full() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.loggedIn >= t.max
-}
-
-// hold lets nobody connect for the time being, or everybody again if e is nil.
-func (t *clients) hold(e *transport.Ending) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.held = e
-}
-
-func (t *clients) remove(c *client) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.byID[c.ID] == c {
-		delete(t.byID, c.ID)
-		if c.loggedIn {
-			t.loggedIn--
-		} else {
-			c.newcomer.Leave()
-		}
-		if t.closed != nil && len(t.byID) == 0 {
-			close(t.empty)
-		}
-	}
-}
-
-// get returns the client of that number, or nil.
-func (t *clients) get(id uint64) *client {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.byID[id]
-}
-
-// count returns how many clients are connected.
-func (t *clients) count() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.byID)
-}
-
-// all returns the clients in the order in which they connected.
-func (t *clients) all() []*client {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.sorted()
-}
-
-// sorted is all for a caller that holds the lock.
-func (t *clients) sorted() []*client {
-	all := slices.Collect(maps.Values(t.byID))
-	slices.SortFunc(all, func(a, b *client) int { return cmp.Compare(a.ID, b.ID) })
-	return all
-}
-
-// close ends all clients in good order and refuses new ones.
-func (t *clients) close(e *transport.Ending) {
-	t.refuse(e)
-	for _, c := range t.all() {
-		c.End(e)
-	}
-}
-
-// cut ends all clients at once.
-func (t *clients) cut(e *transport.Ending) {
-	t.refuse(e)
-	var cutting sync.WaitGroup
-	for _, c := range t.all() {
-		cutting.Go(func() { c.Cut(e) }) // waits for whoever reads from the socket, and that may take its turn
-	}
-	cutting.Wait()
-}
-
-func (t *clients) refuse(e *transport.Ending) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed == nil {
-		t.closed = e
-		if len(t.byID) == 0 {
-			close(t.empty)
-		}
-	}
-}
+// SendAway asks one client to connect to another node: see [clients.Server.SendAway].
+func (n *Node) SendAway(id uint64) error { return n.clients.SendAway(id) }

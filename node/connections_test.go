@@ -134,47 +134,13 @@ func TestConnectionsClosedFor(t *testing.T) {
 	dial(t, n, good+"WHAT\r\n")
 	last("Protocol Violation")
 	page, _ := n.Connections(ConnectionQuery{State: ConnectionClosed, Sort: "stop", Limit: 1})
-	if page[0].User != "[REDACTED]" || len(page[0].Name) != longestRemembered {
+	if page[0].User != "[REDACTED]" || len(page[0].Name) != 128 {
 		t.Errorf("the one with the token is %+v", page[0])
 	}
 	dial(t, n, good+"SUB "+strings.Repeat("s", 600)+"\r\n")
 	last("Maximum Control Line Exceeded")
 	dial(t, n, good+"PUB x 999999999\r\n")
 	last("Maximum Message Payload Exceeded")
-}
-
-func TestClosedClients(t *testing.T) {
-	var ring closedClients
-	add := func(limit int, first, last uint64) {
-		for id := first; id <= last; id++ {
-			ring.add(Connection{ID: id}, limit)
-		}
-	}
-	want := func(ids ...uint64) {
-		t.Helper()
-		var got []uint64
-		for _, c := range ring.all() {
-			got = append(got, c.ID)
-		}
-		if !slices.Equal(got, ids) {
-			t.Errorf("remembered are %v, want %v", got, ids)
-		}
-	}
-	want()
-	add(3, 1, 2)
-	want(1, 2)
-	add(3, 3, 5)
-	want(3, 4, 5)
-	add(2, 6, 6) // the limit has changed
-	want(5, 6)
-	add(4, 7, 9)
-	want(6, 7, 8, 9)
-	add(5, 10, 10)
-	want(6, 7, 8, 9, 10)
-	add(-1, 11, 11)
-	want()
-	add(2, 12, 12)
-	want(12)
 }
 
 func TestSubscriptions(t *testing.T) {

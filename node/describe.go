@@ -1,9 +1,6 @@
 package node
 
-import (
-	"crypto/tls"
-	"slices"
-)
+import "crypto/tls"
 
 // ClusterName returns the name of the cluster that the node belongs to at this moment. A node without
 // a configured name may take over another one when it meets peers.
@@ -20,13 +17,6 @@ func (n *Node) GivenClusterName() string {
 	}
 	return ""
 }
-
-// ConnectURLs returns the host:port of every server of the cluster as clients are told them, first
-// those of this node. There are none while it has no peers, and if they are not to be told.
-func (n *Node) ConnectURLs() []string { return slices.Clone(n.urls.get(false)) }
-
-// WebSocketConnectURLs is the same for WebSocket clients.
-func (n *Node) WebSocketConnectURLs() []string { return slices.Clone(n.urls.get(true)) }
 
 // Options returns what the node is configured with at this moment, defaults included. It has secrets,
 // and nothing in it may be changed.

@@ -10,11 +10,7 @@ import (
 	"time"
 
 	"shoal/membership"
-	"shoal/node/transport"
 )
-
-// textDraining is what a client is told that comes while the node drains. Libraries turn to the next server.
-const textDraining = "Server Is Draining"
 
 // drain is a node that sends its clients elsewhere, as a lame duck does, but stays and can take it back.
 // So nothing is said that could not be: members hear of it by gossip, shoal nodes that do not gossip by
@@ -84,9 +80,8 @@ func (n *Node) Drain(ctx context.Context, force bool) error {
 func (n *Node) beginDrain() {
 	n.log.Info("Draining: sending clients elsewhere")
 	n.drain.active.Store(true)
-	n.clients.hold(&transport.Ending{Reason: transport.ReasonDraining, Text: textDraining})
 	n.broker.SetDraining(true)
-	n.urls.setRetired(true)
+	n.clients.SetDraining(true)
 	n.routes.announce()
 	n.members.setState(membership.Draining)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -94,10 +89,7 @@ func (n *Node) beginDrain() {
 	// The node is open, so whoever ends it has yet to take the lock, and waits for this.
 	n.engine.Goroutines.Go(func() {
 		defer cancel()
-		if len(n.clients.all()) > 0 {
-			n.pause(ctx, n.options().LameDuckGrace)
-		}
-		n.closePaced(ctx, true)
+		n.clients.DisconnectAll(ctx, n.options().LameDuckGrace, n.options().LameDuckDuration)
 		if ctx.Err() == nil {
 			n.log.Info("Drained: the server stays without clients until it is told to take them again")
 		}
@@ -120,8 +112,7 @@ func (n *Node) Undrain() error {
 	n.log.Info("Taking clients again")
 	d.active.Store(false)
 	n.broker.SetDraining(false)
-	n.clients.hold(nil)
-	n.urls.setRetired(false)
+	n.clients.SetDraining(false)
 	n.routes.announce()
 	n.members.setState(membership.Active)
 	return nil

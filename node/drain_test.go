@@ -59,7 +59,7 @@ func TestDrainAndBack(t *testing.T) {
 		t.Errorf("again: %v", err)
 	}
 	late := dial(t, b, "")
-	late.WantEnd("-ERR '" + textDraining + "'\r\n")
+	late.WantEnd("-ERR 'Server Is Draining'\r\n")
 	for _, n := range nodes {
 		wiretest.Eventually(t, "all know that it drains", func() bool { return stateOf(n, b.ID()) == membership.Draining })
 	}

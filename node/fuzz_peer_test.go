@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"shoal/node/pubsub"
 	"shoal/wire"
 	"shoal/wire/wiretest"
 )
@@ -108,7 +107,6 @@ func provoke(t *testing.T, input, choices []byte) {
 	}
 	g.client = n.Attach(g)
 	var tapes []*tape
-	var sessions []*pubsub.Session
 	must := func(p *tape, text string) {
 		t.Helper()
 		if !p.feed([]byte(text)) {
@@ -116,8 +114,8 @@ func provoke(t *testing.T, input, choices []byte) {
 		}
 	}
 	for _, l := range listeners {
-		p, s := playClient(n)
-		tapes, sessions = append(tapes, p), append(sessions, s)
+		p := playClient(n)
+		tapes = append(tapes, p)
 		must(p, as(l.account)+l.subscribe)
 	}
 	r, _ := playRoute(n)
@@ -146,9 +144,10 @@ func provoke(t *testing.T, input, choices []byte) {
 		}
 	}
 
+	sessions, _ := n.Connections(ConnectionQuery{Subscribed: true})
 	sids := make([][]string, len(sessions))
 	for i, s := range sessions {
-		for _, sub := range s.Subscriptions() {
+		for _, sub := range s.Subscribed {
 			sids[i] = append(sids[i], sub.SID)
 		}
 	}

@@ -38,8 +38,8 @@ func FuzzClient(f *testing.F) {
 	}
 	n.Attach(deaf{})
 	f.Fuzz(func(t *testing.T, a, b []byte, split uint8) {
-		one, _ := playClient(n)
-		two, _ := playClient(n)
+		one := playClient(n)
+		two := playClient(n)
 		for step := int(split)%64 + 1; len(a)+len(b) > 0; {
 			i, k := min(step, len(a)), min(step, len(b))
 			one.feed(a[:i])
@@ -72,7 +72,7 @@ func FuzzRoute(f *testing.F) {
 	n.Attach(deaf{})
 	f.Fuzz(func(t *testing.T, hello, rest []byte) {
 		for _, step := range []int{1 << 20, 1} {
-			c, _ := playClient(n)
+			c := playClient(n)
 			if !c.feed([]byte(wiretest.ConnectQuiet + "SUB a.b q 1\r\nSUB > 2\r\n")) {
 				t.Fatal("the client was closed")
 			}
@@ -101,16 +101,19 @@ type tape struct {
 
 // play starts the session that open makes on a new tape.
 func play(n *Node, open func(net.Conn) *pubsub.Session) (*tape, *pubsub.Session) {
-	p := &tape{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
-	p.Conn = transport.ToWriter(&p.sent)
+	p := newTape()
 	s := open(p)
 	n.engine.Goroutines.Go(func() { s.Serve(nil) })
 	<-p.idle
 	return p, s
 }
 
-func playClient(n *Node) (*tape, *pubsub.Session) {
-	return play(n, func(nc net.Conn) *pubsub.Session { return &n.newClient(nc).Session })
+func playClient(n *Node) *tape {
+	p := newTape()
+	if n.clients.ServeConn(p) == nil {
+		<-p.idle
+	}
+	return p
 }
 
 func playRoute(n *Node) (*tape, *pubsub.Session) {
@@ -172,4 +175,10 @@ func closeAll(t *testing.T, n *Node, tapes ...*tape) {
 	if subs := n.Index("").Subscriptions; subs != 0 || s.Routes != 0 || s.CacheBytes != 0 {
 		t.Fatalf("%d subscriptions, %d routes and %d bytes of cache are left", subs, s.Routes, s.CacheBytes)
 	}
+}
+
+func newTape() *tape {
+	p := &tape{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
+	p.Conn = transport.ToWriter(&p.sent)
+	return p
 }

@@ -65,7 +65,7 @@ func (n *Node) routeInfo(r *route) *wire.ServerInfo {
 	}
 	// What a nats-server is told of it could not be taken back.
 	if away := n.Draining() && r != nil && r.isShoal; !opts.NoAdvertise && !away {
-		info.ConnectURLs, info.WSConnectURLs = n.ownURLs(), n.ownWebURLs()
+		info.ConnectURLs, info.WSConnectURLs = n.clients.OwnURLs()
 	}
 	if opts.Compression != CompressionOff {
 		info.Compression = opts.Compression
@@ -127,7 +127,7 @@ func (n *Node) registered(r *route) {
 		c.Hint(addr)
 	}
 	n.targets.learn(time.Now(), r.peer().ID, addr, gossipKeep, needsPassword(r.peer()))
-	n.urls.changed()
+	n.clients.PeersChanged()
 }
 
 // news returns what others are told of the peer.

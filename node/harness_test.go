@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"shoal/node/auth"
 	"shoal/wire/wiretest"
 )
 
@@ -22,13 +24,14 @@ func startNode(t testing.TB, opts Options, tune ...func(*Node)) *Node {
 // startTuned is startNode with other internal settings.
 func startTuned(t testing.TB, opts Options, settings tuning, tune ...func(*Node)) *Node {
 	t.Helper()
-	opts.Host, opts.Port = "127.0.0.1", RandomPort
+	opts.Host, opts.Port = cmp.Or(opts.Host, "127.0.0.1"), RandomPort
 	settings.noQueueWatch = true // its pings would disturb tests that expect exact bytes
+	settings.firstPing, settings.loginLimiter = time.Hour, auth.NewLimiter()
 	n, err := newNode(opts, settings)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.firstPing, n.firstRoutePing, n.quietRoute = time.Hour, time.Hour, time.Hour // a PING in between would disturb tests on slow machines
+	n.firstRoutePing, n.quietRoute = time.Hour, time.Hour // a PING in between would disturb tests on slow machines
 	for _, f := range tune {
 		f(n)
 	}
@@ -64,3 +67,9 @@ func setLameDuck(n *Node, duration, grace time.Duration) {
 
 // usualFanOut is the default of tuning.wideFanOut.
 const usualFanOut = 2048
+
+// connections describes the clients of a node, the oldest first.
+func connections(n *Node, state ConnectionState) []Connection {
+	all, _ := n.Connections(ConnectionQuery{State: state})
+	return all
+}

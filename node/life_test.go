@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"shoal/node/auth"
-	"shoal/node/transport"
 	"shoal/wire/wiretest"
 )
 
@@ -114,22 +113,6 @@ func TestValidate(t *testing.T) {
 		err := test.opts.Validate()
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%+v: got %v, want %q", test.opts, err, test.want)
-		}
-	}
-}
-
-// TestAdvertised checks what others are told instead of the address where a node listens.
-func TestAdvertised(t *testing.T) {
-	for advertised, want := range map[string]string{
-		"":                 "10.0.0.1:4222",
-		"example.com":      "example.com:4222",
-		"example.com:4333": "example.com:4333",
-		"[fd00::7]":        "[fd00::7]:4222",
-		"[fd00::7]:4333":   "[fd00::7]:4333",
-	} {
-		a := address{"10.0.0.1", 4222}.advertisedAs(advertised)
-		if urls := a.urls(true); len(urls) != 1 || urls[0] != want || strings.Contains(a.host, "[") {
-			t.Errorf("%q makes the host %q and %q, want %q", advertised, a.host, urls, want)
 		}
 	}
 }
@@ -266,74 +249,4 @@ func TestManyConnectionsComeAndGo(t *testing.T) {
 	if got := n.Stats().TotalConnections; got != 200 {
 		t.Errorf("%d connections, want 200", got)
 	}
-}
-
-// TestRestLosesNothing rests a reader all the time while its client is talking.
-func TestRestLosesNothing(t *testing.T) {
-	n := startNode(t, Options{})
-	p := dial(t, n, wiretest.ConnectQuiet+"SUB echo 1\r\n")
-	p.Sync()
-	c := n.clients.all()[0]
-	for i := range 300 {
-		half := fmt.Sprintf("PUB echo %d\r\n%d", len(fmt.Sprint(i)), i)
-		p.Send(half[:i%len(half)])
-		rest(c)
-		p.Send(half[i%len(half):] + "\r\n")
-		p.Want(wiretest.Msg("echo", "1", fmt.Sprint(i)))
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), wiretest.Timeout)
-	defer cancel()
-	rest(c)
-	if err := n.Shutdown(ctx); err != nil {
-		t.Fatal(err)
-	}
-	p.WantEnd("")
-}
-
-// meeting is a connection that cannot be closed unless others are as well.
-type meeting struct {
-	net.Conn
-	once sync.Once
-	all  *sync.WaitGroup
-}
-
-func (m *meeting) Close() error {
-	m.once.Do(m.all.Done)
-	m.all.Wait()
-	return m.Conn.Close()
-}
-
-// TestCutTogether checks that a client which takes long to close does not hold up the others.
-func TestCutTogether(t *testing.T) {
-	n := startNode(t, Options{})
-	var all sync.WaitGroup
-	all.Add(2)
-	for range 2 {
-		ours, theirs := net.Pipe()
-		defer theirs.Close()
-		c := n.newClient(&meeting{Conn: ours, all: &all})
-		if refused := n.clients.add(c); refused != nil {
-			t.Fatal(refused)
-		}
-		go func() {
-			defer n.engine.Goroutines.Done() // clients.add has counted it
-			c.Serve(nil)
-		}()
-	}
-	over := make(chan struct{})
-	go func() {
-		defer close(over)
-		n.clients.cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
-	}()
-	select {
-	case <-over:
-	case <-time.After(10 * time.Second):
-		t.Fatal("the first one waits for the second one")
-	}
-}
-
-// rest makes the reader of a client give up its cache and its goroutine, as after a long silence.
-func rest(c *client) {
-	c.CheckPing(time.Now().Add(time.Minute), time.Hour, 0) // with these limits it neither pings nor ends the client
-	c.Wake()
 }

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"shoal/node/auth"
-	"shoal/node/transport"
 	"shoal/wire/wiretest"
 )
 
@@ -26,7 +25,7 @@ func login(user, password string) string {
 // guess has clients of an address try wrong passwords and tokens, see guessAt. Without a user, each has another name.
 func guess(t *testing.T, n *Node, ip, user string) {
 	t.Helper()
-	guessAt(t, n.Addr(), ip, n.failures, func(i int) string {
+	guessAt(t, n.Addr(), ip, n.tuning.loginLimiter, func(i int) string {
 		name := cmp.Or(user, fmt.Sprint("x", i))
 		return fmt.Sprintf(`CONNECT {"user":%q,"pass":"wrong%d","auth_token":"wrong%d"}`+"\r\n", name, i, i)
 	})
@@ -206,7 +205,7 @@ func TestRestartWhileSomebodyGuesses(t *testing.T) {
 func TestSecondLoginThatFails(t *testing.T) {
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"})})
 	for range 30 {
-		n.failures.RecordFailure("127.0.0.1", time.Now())
+		n.tuning.loginLimiter.RecordFailure("127.0.0.1", time.Now())
 	}
 	p := dial(t, n, login("u", "p")+"SUB a 1\r\nPUB a 2\r\nhi\r\n"+login("u", "wrong"))
 	p.Want(wiretest.Msg("a", "1", "hi"))
@@ -253,16 +252,6 @@ func TestSilentConnectionsGiveWay(t *testing.T) {
 	in[0].Conn.Close()
 	wiretest.Eventually(t, "its place is free", func() bool { return n.Stats().Connections == most-1 })
 	dial(t, n, login("u", "p")).Sync()
-}
-
-// TestLateClient has a client come when the node has begun to stop. It is heard out like others.
-func TestLateClient(t *testing.T) {
-	n := startNode(t, Options{})
-	sub := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\n")
-	sub.Sync()
-	n.clients.hold(&transport.Ending{Reason: transport.ReasonServerShutdown})
-	dial(t, n, wiretest.ConnectQuiet+"PUB a 2\r\nhi\r\n")
-	sub.Want(wiretest.Msg("a", "1", "hi"))
 }
 
 // TestFewerConnections has a node be told that there may be fewer clients.

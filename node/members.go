@@ -56,7 +56,7 @@ func (m *members) start(ctx context.Context) error {
 		m.packets = nil
 	}
 	var client string
-	if urls := n.ownURLs(); len(urls) > 0 && !opts.NoAdvertise {
+	if urls, _ := n.clients.OwnURLs(); len(urls) > 0 && !opts.NoAdvertise {
 		client = urls[0]
 	}
 	cluster, err := membership.Start(ctx, membership.Options{

@@ -73,8 +73,8 @@ func TestReloadMovesClients(t *testing.T) {
 			c.Want(wiretest.Msg("to.all", "2", text) + wiretest.Msg("group", "3", text))
 		}
 	}
-	for _, c := range n.clients.all() {
-		if got := c.user() + " of " + c.Account(); got != "guest of A" {
+	for _, c := range connections(n, ConnectionOpen) {
+		if got := c.User + " of " + c.Account; got != "guest of A" {
 			t.Errorf("client %d is %s", c.ID, got)
 		}
 	}
@@ -137,7 +137,7 @@ func TestReloadMovesWhoComesAndGoes(t *testing.T) {
 		}
 		c.Conn.Close()
 	}
-	wiretest.Eventually(t, "no client is left", func() bool { return len(n.clients.all()) == 0 })
+	wiretest.Eventually(t, "no client is left", func() bool { return len(connections(n, ConnectionOpen)) == 0 })
 	wiretest.Eventually(t, "no subscription is left", func() bool { return n.Index("").Subscriptions == 0 })
 	waitForEmptyAccounts(t, n)
 }

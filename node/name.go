@@ -36,7 +36,7 @@ func (n *Node) nameItself() {
 		return
 	}
 	host, _ := os.Hostname() // without one, it is called localhost
-	name := hostAndPort(host, n.port.Addr.Port)
+	name := hostAndPort(host, n.Addr().(*net.TCPAddr).Port)
 	n.called.Store(&name)
 }
 

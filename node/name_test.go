@@ -21,7 +21,7 @@ func TestNodeWithoutNameIsCalledByHostAndPort(t *testing.T) {
 		t.Skip(err)
 	}
 	want := hostAndPort(host, n.Addr().(*net.TCPAddr).Port)
-	if n.Name() != want || !strings.HasSuffix(want, ":"+strconv.Itoa(n.port.Addr.Port)) {
+	if n.Name() != want || !strings.HasSuffix(want, ":"+strconv.Itoa(n.Addr().(*net.TCPAddr).Port)) {
 		t.Errorf("it is called %q, want %q", n.Name(), want)
 	}
 	if !strings.Contains(log.String(), "Name:     "+want) {

@@ -68,71 +68,9 @@ func TestReloadAddsNoAuthUser(t *testing.T) {
 		c.Want(wiretest.Msg("end", "1", ""))
 		c.Sync()
 	}
-	for _, c := range n.clients.all() {
-		if got := c.user(); got != "guest" {
+	for _, c := range connections(n, ConnectionOpen) {
+		if got := c.User; got != "guest" {
 			t.Errorf("client %d is %q, want the guest", c.ID, got)
-		}
-	}
-}
-
-// A client that is there when options change is afterwards who it would be if it came now. Only one that has logged in,
-// and would work in another account, has to go.
-func TestReloadEqualsLogin(t *testing.T) {
-	known := []auth.User{{Name: "a", Password: "p"}, {Name: "b", Password: "p"}, {Name: "elsewhere", Password: "p", Account: "A"}}
-	few := mustUsers(t, auth.Config{Users: []auth.User{{Name: "sys", Password: "s", Account: SystemAccount}}})
-	settings := []struct {
-		name string
-		Authenticator
-	}{
-		{"everybody", nil},
-		{"users", mustUsers(t, auth.Config{Users: known})},
-		{"a by default", withNoAuthUser(t, "a", known...)},
-		{"b by default", withNoAuthUser(t, "b", known...)},
-		{"elsewhere by default", withNoAuthUser(t, "elsewhere", known...)},
-		{"another password", withNoAuthUser(t, "a", known[0], auth.User{Name: "b", Password: "q"})},
-		{"a token", mustUsers(t, auth.Config{Token: "t"})},
-		{"everybody, and sys", auth.NewOverlay(few, nil)},
-		{"users, and sys", auth.NewOverlay(few, mustUsers(t, auth.Config{Users: known}))},
-		{"a by default, and sys", auth.NewOverlay(few, withNoAuthUser(t, "a", known...))},
-	}
-	var logins []string
-	for _, credentials := range []string{"", `,"user":"a","pass":"p"`, `,"user":"b","pass":"p"`, `,"user":"b","pass":"q"`, `,"user":"elsewhere","pass":"p"`,
-		`,"user":"sys","pass":"s"`, `,"user":"stranger","pass":"p"`, `,"auth_token":"t"`} {
-		logins = append(logins, `CONNECT {"verbose":false`+credentials+"}\r\n")
-	}
-	logins = append(logins, "") // without CONNECT
-	// who returns who a new client is, and in which account, or false if it is refused.
-	who := func(n *Node, login string) (c *client, is [2]string, ok bool) {
-		p := dial(t, n, login+"PING\r\n")
-		if p.Line() != "PONG" {
-			return nil, is, false
-		}
-		all := n.clients.all()
-		c = all[len(all)-1]
-		return c, [2]string{c.user(), c.Account()}, true
-	}
-	for _, before := range settings {
-		for _, after := range settings {
-			n := startNode(t, Options{Authenticator: before.Authenticator, Accounts: []AccountOptions{{Name: "A"}}})
-			clients, proven := make([]*client, len(logins)), make([]bool, len(logins))
-			for i, login := range logins {
-				if clients[i], _, _ = who(n, login); clients[i] != nil {
-					proven[i] = clients[i].Identity().Proven()
-				}
-			}
-			reload(t, n, func(o *Options) { o.Authenticator = after.Authenticator })
-			for i, c := range clients {
-				if c == nil {
-					continue
-				}
-				_, want, stays := who(n, logins[i])
-				stays = stays && (!proven[i] || want[1] == c.Account())
-				if gone := c.Ending() != nil; gone == stays {
-					t.Errorf("from %q to %q: %q has gone: %v", before.name, after.name, logins[i], gone)
-				} else if got := [2]string{c.user(), c.Account()}; stays && got != want {
-					t.Errorf("from %q to %q: %q is %q, want %q", before.name, after.name, logins[i], got, want)
-				}
-			}
 		}
 	}
 }

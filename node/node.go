@@ -15,28 +15,11 @@ import (
 
 	"shoal/membership"
 	"shoal/node/auth"
+	"shoal/node/clients"
 	"shoal/node/pubsub"
 	"shoal/node/transport"
 	"shoal/throttle"
 )
-
-// Authenticator decides who may connect. It is called for every CONNECT, by many goroutines at
-// once. The error is logged; the client learns only that it was refused.
-type Authenticator interface {
-	// Authenticate returns who the credentials belong to.
-	Authenticate(auth.Credentials) (*auth.Identity, error)
-	// Cost returns what that will cost the address of the client, which may have only so much.
-	Cost(auth.Credentials) auth.Cost
-	// Anonymous returns who a client is that has come in that way and presents nothing, or nil if it has to.
-	// The types are those of [auth.Credentials].
-	Anonymous(connectionType string) *auth.Identity
-	// Challenges reports whether clients need a nonce to sign.
-	Challenges() bool
-	// Renew returns who a client is now whom an earlier Authenticator has let in as id, or nil if it
-	// would not be let in any more. id is nil for a client that has come when there was no
-	// Authenticator.
-	Renew(id *auth.Identity) *auth.Identity
-}
 
 // Node is one running broker. Make it with [New].
 type Node struct {
@@ -52,19 +35,13 @@ type Node struct {
 	called    atomic.Pointer[string]
 	dashboard atomic.Pointer[string] // its URL, nil or empty if there is none
 
-	port       *transport.Port         // for clients
-	webPort    *webPort                // nil if there are no WebSocket clients
-	advertised atomic.Pointer[address] // what INFO tells
-
 	system  *SystemClient // nil if nothing is attached
-	clients clients
+	clients *clients.Server
 
 	strangers     throttle.Lobby  // connections to the cluster port that have proved nothing yet
-	webRequests   throttle.Lobby  // connections to the WebSocket port that are not those of clients yet
 	strangerLines throttle.PerKey // what the log has of them
 
-	clientDoor, routeDoor transport.Acceptor
-	refusedLines          throttle.PerKey // what the log has of clients that are refused
+	routeDoor transport.Acceptor
 
 	cluster       clusterName
 	routeListener net.Listener // nil if the node is to stay alone
@@ -74,26 +51,18 @@ type Node struct {
 	targets       targets
 	dialWake      chan struct{}
 	dialErrors    throttle.Rate // of what the log has of attempts to get a route
-	urls          urls
 	readiness     readiness
 	members       members
 	peerLog       peerLog
 	asks          asks
 	secrets       secrets
-	failures      *auth.Limiter // of logins of clients
 	peerFailures  *auth.Limiter // and of peers: who guesses at one port is to disturb nobody at the other
 	drain         drain
 	failure       atomic.Pointer[error] // why the node has stopped by itself
 	lasting       warnings              // about the server and its machine
 
-	firstPing, firstRoutePing time.Duration
-	quietRoute                time.Duration // how long nothing may come over a route to a server that does not gossip before it is pinged
-
-	warnings   throttle.Rate
-	handshakes throttle.FairRate
-
-	closed           closedClients
-	totalConnections atomic.Uint64
+	firstRoutePing time.Duration
+	quietRoute     time.Duration // how long nothing may come over a route to a server that does not gossip before it is pinged
 
 	broker *pubsub.Broker
 	engine *transport.Engine
@@ -110,6 +79,8 @@ type tuning struct {
 	wideFanOut   int
 	maxPause     time.Duration
 	noQueueWatch bool
+	firstPing    time.Duration
+	loginLimiter *auth.Limiter
 }
 
 func newNode(opts Options, tune tuning) (*Node, error) {
@@ -126,13 +97,11 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 		return nil, fmt.Errorf("create server ID: %w", err)
 	}
 	n := &Node{
-		start:    time.Now(),
-		log:      opts.Logger,
-		id:       id,
-		name:     opts.ServerName,
-		failures: auth.NewLimiter(),
+		start: time.Now(),
+		log:   opts.Logger,
+		id:    id,
+		name:  opts.ServerName,
 
-		firstPing:      firstPing,
 		firstRoutePing: firstRoutePing,
 		quietRoute:     quietRoute,
 
@@ -150,12 +119,13 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 		n.name = id
 	}
 	n.called.Store(&n.name)
-	n.clients.init(opts.maxClients())
+	if n.clients, err = clients.New(n.broker, clientHost{n}, opts.clientOptions(tune)); err != nil {
+		return nil, err
+	}
 	n.routes.init()
 	n.cluster.init(opts.Cluster.Name)
 	n.targets.init(opts.Cluster.ConnectRetries, n.wakeDialer)
 	n.broker.RestrictRoutes(opts.Cluster.Permissions.rules())
-	n.urls.init(n)
 	n.readiness.init(n)
 	n.members.node = n
 	n.peerLog.init(n)
@@ -177,7 +147,6 @@ func (n *Node) Start(ctx context.Context) error {
 		close(n.done)
 		return err
 	}
-	n.setAdvertised(n.options().ClientAdvertise)
 
 	n.log.Info("Starting shoal")
 	n.log.Info("  Version:  " + Version)
@@ -203,15 +172,7 @@ func (n *Node) Start(ctx context.Context) error {
 		}
 	}
 	if failed == nil {
-		listener, err := n.port.Listen()
-		if err == nil {
-			n.engine.Goroutines.Go(func() { n.clientDoor.Run(running, n.engine.WithSpareFile(listener), n.log, "client", n.serve) })
-		} else if running.Err() == nil {
-			failed = fmt.Errorf("listen on %s: %w", n.port.Addr, err)
-		}
-	}
-	if failed == nil && n.webPort != nil {
-		failed = n.webPort.listen(running)
+		failed = n.clients.Serve(running)
 	}
 	if failed != nil {
 		stop()
@@ -225,7 +186,7 @@ func (n *Node) Start(ctx context.Context) error {
 		return failed
 	}
 	n.drain.allow(true)
-	n.log.Info("Listening for client connections on " + n.listening())
+	n.log.Info("Listening for client connections on " + withPort(n.options().Host, n.Addr()))
 	if n.options().ProxyProtocol {
 		n.log.Info("PROXY protocol enabled for client connections")
 	}
@@ -241,8 +202,8 @@ func (n *Node) Start(ctx context.Context) error {
 	default:
 		n.log.Info("TLS required for client connections")
 	}
-	if n.webPort != nil {
-		n.log.Info("Listening for WebSocket clients on " + n.webPort.listening())
+	if addr := n.WebSocketAddr(); addr != nil {
+		n.log.Info("Listening for WebSocket clients on " + n.webScheme() + withPort(n.options().WebSocket.Host, addr))
 	}
 	n.log.Info("Server is ready")
 	return nil
@@ -251,25 +212,18 @@ func (n *Node) Start(ctx context.Context) error {
 // listen takes the ports, and opens that for routes.
 func (n *Node) listen(ctx context.Context) error {
 	number := func(port int) string { return strconv.Itoa(max(port, 0)) }
-	port, err := transport.Reserve(ctx, n.options().Host, number(n.options().Port))
+	err := n.clients.Listen(ctx)
 	if err != nil {
-		return fmt.Errorf("listen on %s: %w", net.JoinHostPort(n.options().Host, number(n.options().Port)), err)
-	}
-	webPort, err := n.reserveWebPort(ctx)
-	if err != nil {
-		port.Close()
-		return &WebSocketListenError{err}
+		return err
 	}
 	if cluster := &n.options().Cluster; cluster.Port != 0 {
 		addr := net.JoinHostPort(cluster.Host, number(cluster.Port))
 		n.routeListener, err = new(net.ListenConfig).Listen(ctx, "tcp", addr)
 		if err != nil {
-			port.Close()
-			webPort.close()
+			n.clients.StopAccepting()
 			return &ClusterListenError{fmt.Errorf("listen on %s: %w", addr, err)}
 		}
 	}
-	n.port, n.webPort = port, webPort
 	n.nameItself()
 	return nil
 }
@@ -313,7 +267,6 @@ func (n *Node) startCluster(running context.Context) error {
 		n.log.Warn(text)
 	}
 	n.engine.Goroutines.Go(func() { n.peerLog.run(running) })
-	n.engine.Goroutines.Go(func() { n.urls.run(running) })
 	n.engine.Goroutines.Go(func() { n.acceptRoutes(running) })
 	n.engine.Goroutines.Go(func() { n.dialAll(running) })
 	n.readiness.wait(running, opts.ReadyTimeout)
@@ -328,13 +281,12 @@ func (n *Node) clusterPort() int { return n.routeListener.Addr().(*net.TCPAddr).
 // routes are closed when the last client has gone, so that what clients sent until then arrives.
 func (n *Node) windUp() {
 	n.drain.allow(false)
-	n.port.Close()
-	n.webPort.close()
+	n.clients.StopAccepting()
 	why := &transport.Ending{Reason: transport.ReasonServerShutdown}
 	if n.routeListener != nil {
 		n.routeListener.Close()
 		n.withdraw(true)
-		n.urls.retire()
+		n.clients.Withdraw()
 	}
 	if n.system != nil {
 		n.system.service.Leaves()
@@ -345,8 +297,7 @@ func (n *Node) windUp() {
 		told = append(told, r.peer().ID)
 	}
 	left.Go(func() { n.members.leave(told) })
-	n.clients.close(why)
-	<-n.clients.empty
+	n.clients.Close()
 	n.system.stop()
 	n.routes.close(why)
 	left.Wait()
@@ -408,7 +359,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	case <-n.done:
 		return nil
 	case <-ctx.Done():
-		n.clients.cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
+		n.clients.Cut()
 		n.routes.cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
 		<-n.done
 		return ctx.Err()
@@ -421,14 +372,6 @@ func (n *Node) Done() <-chan struct{} { return n.done }
 // ID returns the server ID, which is new for every Node.
 func (n *Node) ID() string { return n.id }
 
-// Addr returns the address of the client listener, or nil before Start.
-func (n *Node) Addr() net.Addr {
-	if n.port == nil {
-		return nil
-	}
-	return n.port.Addr
-}
-
 // ClusterAddr returns the address of the listener for routes, or nil if there is none.
 func (n *Node) ClusterAddr() net.Addr {
 	if n.routeListener == nil {
@@ -437,29 +380,18 @@ func (n *Node) ClusterAddr() net.Addr {
 	return n.routeListener.Addr()
 }
 
-// listening returns the configured host with the actual port.
-func (n *Node) listening() string {
-	return net.JoinHostPort(n.options().Host, strconv.Itoa(n.port.Addr.Port))
-}
-
-// ClientURL returns a URL under which a client on the same machine reaches the node, such as
-// nats://127.0.0.1:4222. It is empty before Start.
-func (n *Node) ClientURL() string {
-	if n.port == nil {
-		return ""
-	}
-	scheme := "nats://"
-	if t := n.options().TLS; t != nil && t.HasCertificate() {
-		scheme = "tls://"
-	}
-	return scheme + nearby(n.port.Addr)
-}
-
-// nearby returns the host:port under which programs on the same machine reach a listener.
-func nearby(addr *net.TCPAddr) string {
-	host := addr.IP.String()
-	if addr.IP.IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	return net.JoinHostPort(host, strconv.Itoa(addr.Port))
+// acceptRoutes accepts peers until the listener is closed.
+func (n *Node) acceptRoutes(ctx context.Context) {
+	n.routeDoor.Run(ctx, n.engine.WithSpareFile(n.routeListener), n.log, "peer", func(nc net.Conn) {
+		r := n.newRoute(nc, nil)
+		if !n.routes.add(r) {
+			r.discard()
+			return
+		}
+		if n.engine.OutOfFiles() {
+			n.clients.FreeFiles()
+		}
+		r.newcomer = n.strangers.Enter(r.Addr(), r.giveWay)
+		r.begin()
+	})
 }

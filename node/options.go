@@ -44,6 +44,9 @@ const (
 	DefaultMaxClosedClients = 10000
 )
 
+// DefaultWebSocketHandshake is the default timeout for opening a WebSocket connection.
+const DefaultWebSocketHandshake = 5 * time.Second
+
 // Options configure a [Node]. The zero value of every field means its default, so that
 // Options{} describes a usable node on 0.0.0.0:4222.
 type Options struct {
@@ -162,7 +165,14 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.MaxClosedClients, DefaultMaxClosedClients)
 	setDefault(&o.LameDuckDuration, DefaultLameDuck)
 	setDefault(&o.LameDuckGrace, min(DefaultLameDuckGrace, o.LameDuckDuration))
-	o.WebSocket = o.WebSocket.withDefaults(&o)
+	if o.WebSocket != nil {
+		w := *o.WebSocket
+		setDefault(&w.Host, o.Host)
+		setDefault(&w.HandshakeTimeout, DefaultWebSocketHandshake)
+		setDefault(&w.AuthTimeout, o.AuthTimeout)
+		setDefault(&w.PingInterval, o.PingInterval)
+		o.WebSocket = &w
+	}
 	o.Cluster = o.Cluster.withDefaults(o.PingInterval)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -181,14 +191,6 @@ func setDefault[T comparable](field *T, value T) {
 // the command line does.
 func (o Options) Validate() error {
 	o = o.withDefaults()
-	if err := validPort("port", o.Port); err != nil {
-		return err
-	}
-	if o.ClientAdvertise != "" {
-		if _, _, err := transport.SplitAdvertised(o.ClientAdvertise); err != nil {
-			return fmt.Errorf("client_advertise: %w", err)
-		}
-	}
 	for _, limit := range []struct {
 		name  string
 		value int
@@ -217,13 +219,8 @@ func (o Options) Validate() error {
 	if o.MaxPayload > o.MaxPending {
 		return fmt.Errorf("max_payload: %d exceeds max_pending (%d)", o.MaxPayload, o.MaxPending)
 	}
-	if o.TLS != nil {
-		if err := o.TLS.Validate(); err != nil {
-			return fmt.Errorf("tls: %w", err)
-		}
-	}
-	if err := o.WebSocket.validate(); err != nil {
-		return fmt.Errorf("websocket %w", err)
+	if err := o.clientOptions(tuning{}).Validate(); err != nil {
+		return err
 	}
 	if o.LameDuckGrace > o.LameDuckDuration {
 		return fmt.Errorf("lame_duck_grace_period: %v exceeds lame_duck_duration (%v)", o.LameDuckGrace, o.LameDuckDuration)

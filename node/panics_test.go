@@ -19,5 +19,5 @@ func TestPanicInHandshake(t *testing.T) {
 		}
 		wiretest.Eventually(t, "the panic is counted", func() bool { return n.Stats().PanickedClients == i+1 })
 	}
-	wiretest.Eventually(t, "nobody is left", func() bool { return n.clients.count() == 0 })
+	wiretest.Eventually(t, "nobody is left", func() bool { return n.clients.Stats().Connections == 0 })
 }

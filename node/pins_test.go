@@ -58,11 +58,11 @@ func TestReloadEndsClientsWithoutPin(t *testing.T) {
 		web := *o.WebSocket
 		o.TLS, web.TLS, o.WebSocket = now, now, &web
 	})
-	wiretest.Eventually(t, "the clients without a pin are gone", func() bool { return n.clients.count() == len(remaining) })
+	wiretest.Eventually(t, "the clients without a pin are gone", func() bool { return n.clients.Stats().Connections == len(remaining) })
 	for _, c := range remaining {
 		c.Sync()
 	}
-	for _, c := range n.closed.all() {
+	for _, c := range connections(n, ConnectionClosed) {
 		if !strings.HasPrefix(c.Reason, string(transport.ReasonTLSHandshake)) {
 			t.Errorf("client %d has ended because of %q", c.ID, c.Reason)
 		}

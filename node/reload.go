@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"shoal/membership"
-	"shoal/node/auth"
-	"shoal/node/pubsub"
 	"shoal/node/transport"
 )
 
@@ -42,33 +40,20 @@ func (n *Node) Reload(ctx context.Context, opts Options) error {
 		return err
 	}
 
-	inherit(opts.Authenticator, old.Authenticator)
-	if opts.WebSocket != nil {
-		inherit(opts.WebSocket.Authenticator, old.WebSocket.Authenticator)
-	}
-	if err := n.judgeAgain(&opts); err != nil {
+	if err := n.clients.Reload(opts.clientOptions(n.tuning), n.brokerOptions(&opts)); err != nil {
 		return err
 	}
+	n.opts.Store(&opts)
 	if p := opts.Cluster.Permissions; !reflect.DeepEqual(p, old.Cluster.Permissions) {
 		n.permitRoutes(p)
-	}
-	n.clients.limit(opts.maxClients())
-	for _, c := range n.clients.all() {
-		if interval := c.pingInterval(&opts); interval < c.pingInterval(old) && c.begun.Load() {
-			n.engine.Alarms.Set(&c.ping, time.Now().Add(interval))
-		}
-	}
-	if opts.ClientAdvertise != old.ClientAdvertise {
-		n.setAdvertised(opts.ClientAdvertise)
 	}
 	if opts.Cluster.Port != 0 {
 		n.reloadCluster(ctx, &old.Cluster, &opts.Cluster)
 	}
-	// Clients learn what they may send from INFO, and where else to go.
-	if opts.ClientAdvertise != old.ClientAdvertise || opts.WebSocket.advertise() != old.WebSocket.advertise() ||
+	// Peers learn these options from INFO.
+	if opts.ClientAdvertise != old.ClientAdvertise || opts.WebSocket != nil && opts.WebSocket.Advertise != old.WebSocket.Advertise ||
 		opts.MaxPayload != old.MaxPayload ||
 		opts.Cluster.NoAdvertise != old.Cluster.NoAdvertise {
-		n.urls.publish()
 		n.routes.announce()
 	}
 	n.lasting.remind() // the log is looked at after a reload
@@ -89,10 +74,6 @@ func (n *Node) SetPendingBudget(bytes int) {
 // mayBecome returns an error if what other says cannot be had without a new start.
 func (o *Options) mayBecome(other *Options) error {
 	a, b := &o.Cluster, &other.Cluster
-	if (o.WebSocket != nil) != (other.WebSocket != nil) {
-		return errors.New("websocket port: it cannot be opened or closed while the server runs, restart it")
-	}
-	v, w := o.WebSocket.fixed(), other.WebSocket.fixed()
 	for _, option := range []struct {
 		name     string
 		old, new any
@@ -100,10 +81,6 @@ func (o *Options) mayBecome(other *Options) error {
 		{"addr", o.Host, other.Host},
 		{"port", o.Port, other.Port},
 		{"name", o.ServerName, other.ServerName},
-		{"websocket host", v.host, w.host},
-		{"websocket port", v.port, w.port},
-		{"websocket handshake_timeout", v.handshakeTimeout, w.handshakeTimeout},
-		{"websocket tls", v.encrypted, w.encrypted},
 		{"system_account", o.SystemAccount, other.SystemAccount},
 		{"cluster host", a.Host, b.Host},
 		{"cluster port", a.Port, b.Port},
@@ -123,37 +100,6 @@ func (o *Options) mayBecome(other *Options) error {
 		return errors.New("gossip_key: encryption cannot be switched on or off while the server runs, restart it")
 	}
 	return nil
-}
-
-// inherit has now know what old has found out of passwords.
-func inherit(now, old Authenticator) {
-	switch now := now.(type) {
-	case *auth.Users:
-		if old, ok := old.(*auth.Users); ok {
-			now.Inherit(old)
-		}
-	case *auth.Overlay:
-		if old, ok := old.(*auth.Overlay); ok {
-			now.Inherit(old)
-		}
-	}
-}
-
-// judgeAgain has the options be those of the node, and accounts and clients be as they say.
-func (n *Node) judgeAgain(opts *Options) error {
-	ended := 0
-	err := n.broker.Reload(n.brokerOptions(opts), func(r *pubsub.Review) {
-		n.opts.Store(opts)
-		for _, c := range n.clients.all() {
-			if !c.reauthorize(r, opts) {
-				ended++
-			}
-		}
-	})
-	if ended > 0 {
-		n.log.Warn("Clients were disconnected, as they would not be let in any more", "number", ended)
-	}
-	return err
 }
 
 // reloadCluster has the cluster be as the options say.

@@ -338,7 +338,7 @@ func TestReloadWhileClientsComeAndGo(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	wiretest.Eventually(t, "no client is left", func() bool { return len(n.clients.all()) == 0 })
+	wiretest.Eventually(t, "no client is left", func() bool { return len(connections(n, ConnectionOpen)) == 0 })
 	wiretest.Eventually(t, "no subscription is left", func() bool { return n.Index("").Subscriptions == 0 })
 	waitForEmptyAccounts(t, n)
 }

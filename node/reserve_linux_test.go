@@ -75,12 +75,7 @@ func TestAddressFamilies(t *testing.T) {
 			if tt.no6 {
 				forbidIPv6(t)
 			}
-			n := startNode(t, Options{WebSocket: &WebSocketOptions{Port: RandomPort, NoTLS: true}}, func(n *Node) {
-				o, web := *n.options(), *n.options().WebSocket
-				o.Host, web.Host = tt.host, tt.host
-				o.WebSocket = &web
-				n.opts.Store(&o)
-			})
+			n := startNode(t, Options{Host: tt.host, WebSocket: &WebSocketOptions{Port: RandomPort, NoTLS: true}})
 			for _, addr := range []net.Addr{n.Addr(), n.WebSocketAddr()} {
 				_, port, _ := net.SplitHostPort(addr.String())
 				for _, host := range tt.at {
@@ -93,7 +88,8 @@ func TestAddressFamilies(t *testing.T) {
 					}
 				}
 			}
-			for _, urls := range [][]string{n.ownURLs(), n.ownWebURLs()} {
+			tcp, web := n.clients.OwnURLs()
+			for _, urls := range [][]string{tcp, web} {
 				var told []string
 				for _, url := range urls {
 					host, port, _ := net.SplitHostPort(url)

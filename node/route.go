@@ -245,7 +245,7 @@ func (r *route) update(info *wire.ServerInfo) error {
 		r.leaving.Store(true)
 		r.node.peerLog.leaves(info.ID)
 		r.SetPenalty(pubsub.PenaltyLeaving, true)
-		r.node.urls.changed()
+		r.node.clients.PeersChanged()
 		return nil
 	}
 	r.permitted(info)
@@ -257,7 +257,7 @@ func (r *route) update(info *wire.ServerInfo) error {
 		c.SetPenalty(pubsub.PenaltyDraining, info.Shoal.Draining)
 	}
 	r.remote.Store(info)
-	r.node.urls.changed()
+	r.node.clients.PeersChanged()
 	return r.meet(info.Cluster, info.Shoal.ClusterConfigured, true)
 }
 
@@ -291,3 +291,8 @@ func (r *route) checkPing(now time.Time) time.Time {
 	r.CheckPing(now, opts.Cluster.PingInterval, cmp.Or(opts.Cluster.MaxPingsOut, opts.MaxPingsOut))
 	return now.Add(opts.Cluster.PingInterval)
 }
+
+var (
+	pingLine = []byte(wire.PingLine)
+	pongLine = []byte(wire.PongLine)
+)

@@ -87,7 +87,7 @@ func (t *routes) remove(r *route) {
 		if !stops && !r.leaving.Load() {
 			n.members.lost(r.peer().ID)
 		}
-		n.urls.changed()
+		n.clients.PeersChanged()
 	}
 	if r.attempt != nil && !r.registered.Load() {
 		if r.attempt.pooled {

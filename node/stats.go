@@ -20,10 +20,11 @@ type Stats struct {
 
 // Stats returns the current statistics. It visits every connection.
 func (n *Node) Stats() Stats {
+	clients := n.clients.Stats()
 	return Stats{
 		Start:            n.start,
-		Connections:      uint64(n.clients.count()),
-		TotalConnections: n.totalConnections.Load(),
+		Connections:      uint64(clients.Connections),
+		TotalConnections: clients.TotalConnections,
 		Remotes:          len(n.routes.list()),
 		Routes:           len(n.routes.registered()),
 		Stats:            n.broker.Stats(),

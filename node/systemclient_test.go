@@ -221,7 +221,7 @@ func TestSystemIsTold(t *testing.T) {
 	p = dial(t, n, as("A"))
 	p.Sync()
 	told("+ A A")
-	kicked := n.clients.all()[0].ID
+	kicked := connections(n, ConnectionOpen)[0].ID
 	if n.Disconnect(kicked+1) == nil || n.SendAway(kicked+1) == nil {
 		t.Error("a client that is not there")
 	}
@@ -233,7 +233,7 @@ func TestSystemIsTold(t *testing.T) {
 	p.Sync()
 	told("+ A A")
 	p.WantInfo(func([]string, bool) bool { return true })
-	if err := n.SendAway(n.clients.all()[0].ID); err != nil {
+	if err := n.SendAway(connections(n, ConnectionOpen)[0].ID); err != nil {
 		t.Fatal(err)
 	}
 	p.WantInfo(func(_ []string, lameDuck bool) bool { return lameDuck })

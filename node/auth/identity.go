@@ -51,7 +51,7 @@ type Identity struct {
 // regardless of its credentials.
 func (id *Identity) Proven() bool { return id != nil && id.proven }
 
-// standardConnection is the default connection type.
-const standardConnection = "STANDARD"
+// StandardConnection is the default connection type.
+const StandardConnection = "STANDARD"
 
-func connectionOf(c Credentials) string { return cmp.Or(c.ConnectionType, standardConnection) }
+func connectionOf(c Credentials) string { return cmp.Or(c.ConnectionType, StandardConnection) }

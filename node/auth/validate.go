@@ -13,7 +13,7 @@ import (
 // connectionTypes lists the valid connection types. shoal supports only some of them, but a configuration may
 // be shared with other servers.
 var connectionTypes = []string{
-	standardConnection, "WEBSOCKET", "LEAFNODE", "LEAFNODE_WS", "MQTT", "MQTT_WS", "IN_PROCESS",
+	StandardConnection, "WEBSOCKET", "LEAFNODE", "LEAFNODE_WS", "MQTT", "MQTT_WS", "IN_PROCESS",
 }
 
 // Validate returns the first error in the configuration. The error never contains a secret.

@@ -1,4 +1,4 @@
-package node
+package clients
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"shoal/node/pubsub"
 	"shoal/subjects"
 )
 
@@ -45,7 +46,7 @@ type Connection struct {
 	// Certificates are what the other side has shown while the connection is open, its own first.
 	Certificates []*x509.Certificate
 	// Subscribed are the subscriptions, if they were asked for and the connection is open.
-	Subscribed []Subscription
+	Subscribed []pubsub.Subscription
 }
 
 // ConnectionState is whether a client is still there.
@@ -119,11 +120,11 @@ type candidate struct {
 
 // Connections returns the clients that q asks for, and how many there are in all parts. No lock is held
 // while more than one of them is looked at.
-func (n *Node) Connections(q ConnectionQuery) (page []Connection, total int) {
+func (s *Server) Connections(q ConnectionQuery) (page []Connection, total int) {
 	order := connectionOrders[q.Sort]
 	var list []candidate
 	if q.State != ConnectionOpen && q.Subject == "" {
-		closed := n.closed.all()
+		closed := s.closed.all()
 		for i := range closed {
 			if c := &closed[i]; c.isIn(&q) {
 				list = append(list, candidate{id: c.ID, view: c})
@@ -131,7 +132,7 @@ func (n *Node) Connections(q ConnectionQuery) (page []Connection, total int) {
 		}
 	}
 	if q.State != ConnectionClosed {
-		for _, c := range n.clients.all() {
+		for _, c := range s.clients.all() {
 			if !c.isIn(&q) {
 				continue
 			}
@@ -149,7 +150,10 @@ func (n *Node) Connections(q ConnectionQuery) (page []Connection, total int) {
 		}
 		return cmp.Or(order(a.view, b.view), byID)
 	})
-	shown := part(list, q.Offset, q.Limit)
+	shown := list[min(max(q.Offset, 0), len(list)):]
+	if q.Limit > 0 {
+		shown = shown[:min(q.Limit, len(shown))]
+	}
 	page = make([]Connection, len(shown))
 	for i, found := range shown {
 		v := found.view
@@ -167,15 +171,6 @@ func (n *Node) Connections(q ConnectionQuery) (page []Connection, total int) {
 	return page, len(list)
 }
 
-// part returns so many elements of list from offset on, or all from there on if limit is 0.
-func part[T any](list []T, offset, limit int) []T {
-	list = list[min(max(offset, 0), len(list)):]
-	if limit > 0 {
-		list = list[:min(limit, len(list))]
-	}
-	return list
-}
-
 // isIn reports whether a client that has gone is one of those that q asks for.
 func (v *Connection) isIn(q *ConnectionQuery) bool {
 	return (q.ID == 0 || v.ID == q.ID) && (q.Account == "" || v.Account == q.Account) && (q.User == "" || v.User == q.User)
@@ -191,7 +186,7 @@ func (c *client) isIn(q *ConnectionQuery) bool {
 	case q.Subject == "":
 		return true
 	}
-	return slices.ContainsFunc(c.Subscriptions(), func(s Subscription) bool {
+	return slices.ContainsFunc(c.Subscriptions(), func(s pubsub.Subscription) bool {
 		_, overlap := subjects.Intersect(s.Subject, q.Subject)
 		return overlap
 	})

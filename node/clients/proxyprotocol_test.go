@@ -1,4 +1,4 @@
-package node
+package clients
 
 import (
 	"crypto/tls"
@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"shoal/node/certs"
+	"shoal/node/transport"
 	"shoal/wire/wiretest"
 )
 
@@ -73,8 +73,9 @@ func TestParseProxy(t *testing.T) {
 			if err != nil || size != len(tt.header) || from.String() != tt.want {
 				t.Errorf("got %d bytes, %v, %v; want %d, %s", size, from, err, len(tt.header), tt.want)
 			}
-			for n := range len(tt.header) {
-				if _, _, err := parseProxy([]byte(tt.header[:n])); err != errIncomplete {
+			header := []byte(tt.header)
+			for n := range header {
+				if _, _, err := parseProxy(header[:n:n]); err != errIncomplete {
 					t.Fatalf("%d bytes of it: %v", n, err)
 				}
 			}
@@ -110,21 +111,21 @@ func FuzzProxyHeader(f *testing.F) {
 }
 
 func TestThroughProxy(t *testing.T) {
-	n := startNode(t, Options{ProxyProtocol: true})
+	s := start(t, Options{ProxyProtocol: true})
 	for _, tt := range proxyHeaders {
 		if tt.err != "" {
-			nc := bare(t, n)
+			nc := dialRaw(t, s)
 			if first := readInfo(t, nc); first.ClientIP != "" {
 				t.Errorf("%s: the first INFO says %s", tt.name, first.ClientIP)
 			}
-			asPeer(t, nc, tt.header).WantEnd("")
-			wiretest.Eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
+			wrap(t, nc, tt.header).WantEnd("")
+			wiretest.Eventually(t, "it is gone", func() bool { return s.Stats().Connections == 0 })
 			continue
 		}
 		for _, cut := range []int{0, 3, len(tt.header) - 1, len(tt.header)} { // all at once, and in two parts
-			nc := bare(t, n)
+			nc := dialRaw(t, s)
 			readInfo(t, nc)
-			p := asPeer(t, nc, tt.header[:cut])
+			p := wrap(t, nc, tt.header[:cut])
 			p.Send(tt.header[cut:] + `CONNECT {"verbose":false,"protocol":1}` + "\r\nPING\r\nSUB a 1\r\nPING\r\n")
 			want, err := netip.ParseAddrPort(tt.want)
 			if err != nil {
@@ -135,7 +136,7 @@ func TestThroughProxy(t *testing.T) {
 				t.Errorf("%s: the client is told %s, want %s", tt.name, line, want)
 			}
 			p.Want("PONG\r\n")
-			c := n.clients.all()[0]
+			c := s.clients.all()[0]
 			if ip, port := c.HostPort(); ip != want.Addr().String() || port != int(want.Port()) {
 				t.Errorf("%s: it is shown with %s and %d, want %s", tt.name, ip, port, want)
 			}
@@ -143,46 +144,46 @@ func TestThroughProxy(t *testing.T) {
 				t.Errorf("%s: the log says %s, want %s", tt.name, addr, want)
 			}
 			nc.Close()
-			wiretest.Eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
+			wiretest.Eventually(t, "it is gone", func() bool { return s.Stats().Connections == 0 })
 		}
 	}
 	// Whoever sends none has come without a proxy.
-	p := dial(t, n, wiretest.ConnectQuiet)
+	p := dial(t, s, wiretest.ConnectQuiet)
 	p.Sync()
-	reload(t, n, func(o *Options) { o.ProxyProtocol = false })
-	nc := bare(t, n)
+	reload(t, s, func(o *Options) { o.ProxyProtocol = false })
+	nc := dialRaw(t, s)
 	if first := readInfo(t, nc); first.ClientIP != "127.0.0.1" {
 		t.Errorf("without the protocol the first INFO says %q", first.ClientIP)
 	}
-	asPeer(t, nc, proxyHeaders[0].header).WantEnd("-ERR 'Unknown Protocol Operation'\r\n")
+	wrap(t, nc, proxyHeaders[0].header).WantEnd("-ERR 'Unknown Protocol Operation'\r\n")
 	p.Sync()
 }
 
 // The header comes before TLS, whichever way that begins.
 func TestThroughProxyWithTLS(t *testing.T) {
-	pki := newPKI(t)
-	for name, tune := range map[string]func(*certs.Files){
-		"required":      func(*certs.Files) {},
-		"available":     func(f *certs.Files) { f.AllowPlain = true },
-		"first":         func(f *certs.Files) { f.HandshakeFirst = true },
-		"perhaps first": func(f *certs.Files) { f.HandshakeFirst, f.HandshakeDelay = true, wiretest.Timeout },
+	for name, tune := range map[string]func(*transport.TLSOptions){
+		"required":      func(*transport.TLSOptions) {},
+		"available":     func(f *transport.TLSOptions) { f.AllowPlain = true },
+		"first":         func(f *transport.TLSOptions) { f.HandshakeFirst = true },
+		"perhaps first": func(f *transport.TLSOptions) { f.HandshakeFirst, f.HandshakeDelay = true, wiretest.Timeout },
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := pki.options(tune)
-			n := startNode(t, Options{ProxyProtocol: true, TLS: o})
-			nc := bare(t, n)
+			o, config := testTLS(t)
+			tune(o)
+			s := start(t, Options{ProxyProtocol: true, TLS: o})
+			nc := dialRaw(t, s)
 			if !o.HandshakeFirst {
 				readInfo(t, nc)
 			}
-			asPeer(t, nc, proxyHeaders[0].header)
-			secure := tls.Client(nc, pki.client(""))
+			wrap(t, nc, proxyHeaders[0].header)
+			secure := tls.Client(nc, config)
 			if o.HandshakeFirst {
 				if first := readInfo(t, secure); first.ClientIP != "192.0.2.7" {
 					t.Errorf("INFO says %q", first.ClientIP)
 				}
 			}
-			asPeer(t, secure, wiretest.ConnectQuiet).Sync()
-			if ip, _ := n.clients.all()[0].HostPort(); ip != "192.0.2.7" {
+			wrap(t, secure, wiretest.ConnectQuiet).Sync()
+			if ip, _ := s.clients.all()[0].HostPort(); ip != "192.0.2.7" {
 				t.Errorf("the client is at %s", ip)
 			}
 		})
@@ -191,23 +192,21 @@ func TestThroughProxyWithTLS(t *testing.T) {
 
 // A proxy that sends only a part of a header is not waited for for ever, and neither does it hold up the end.
 func TestSilentProxy(t *testing.T) {
-	n := startNode(t, Options{ProxyProtocol: true})
-	nc := bare(t, n)
+	s := start(t, Options{ProxyProtocol: true})
+	nc := dialRaw(t, s)
 	readInfo(t, nc)
-	p := asPeer(t, nc, "PROXY TCP4 ")
-	wiretest.Eventually(t, "the client is there", func() bool { return n.clients.count() == 1 })
-	c := n.clients.all()[0]
+	p := wrap(t, nc, "PROXY TCP4 ")
+	wiretest.Eventually(t, "the client is there", func() bool { return s.clients.count() == 1 })
+	c := s.clients.all()[0]
 	c.Wake() // as if the time were up
 	p.WantEnd("")
-	wiretest.Eventually(t, "it is gone", func() bool { return n.Stats().Connections == 0 })
+	wiretest.Eventually(t, "it is gone", func() bool { return s.Stats().Connections == 0 })
 
-	nc = bare(t, n)
+	nc = dialRaw(t, s)
 	readInfo(t, nc)
-	p = asPeer(t, nc, "PROXY TCP4 ")
+	p = wrap(t, nc, "PROXY TCP4 ")
 	began := time.Now()
-	if err := n.Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s.Close()
 	if took := time.Since(began); took > proxyTime/2 {
 		t.Errorf("the end took %v", took)
 	}

@@ -1,4 +1,4 @@
-package node
+package clients
 
 import (
 	"runtime"
@@ -12,12 +12,12 @@ import (
 // although the publisher that knew them goes on.
 func TestCacheLetsGoOfConnections(t *testing.T) {
 	const subscribers = 300
-	n := startNode(t, Options{})
-	p := dial(t, n, wiretest.ConnectQuiet)
+	s := start(t, Options{})
+	p := dial(t, s, wiretest.ConnectQuiet)
 	p.Sync()
 	var peers []*wiretest.Conn
 	for range subscribers {
-		q := dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n")
+		q := dial(t, s, wiretest.ConnectQuiet+"SUB s 1\r\n")
 		q.Sync()
 		peers = append(peers, q)
 	}
@@ -25,13 +25,13 @@ func TestCacheLetsGoOfConnections(t *testing.T) {
 	publish()
 	publish()
 	var gone []weak.Pointer[client]
-	for _, c := range n.clients.all()[1:] {
+	for _, c := range s.clients.all()[1:] {
 		gone = append(gone, weak.Make(c))
 	}
 	for _, q := range peers {
 		q.Conn.Close()
 	}
-	wiretest.Eventually(t, "the subscribers have left", func() bool { return n.Stats().Connections == 1 })
+	wiretest.Eventually(t, "the subscribers have left", func() bool { return s.Stats().Connections == 1 })
 	p.Send("SUB own 1\r\n")
 	wiretest.Eventually(t, "nothing holds them", func() bool {
 		publish()

@@ -1,4 +1,4 @@
-package node
+package clients
 
 // introduction is what a client has said of itself, as far as others may see it.
 type introduction struct {

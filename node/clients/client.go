@@ -1,4 +1,4 @@
-package node
+package clients
 
 import (
 	"fmt"
@@ -14,14 +14,10 @@ import (
 	"shoal/wire"
 )
 
-// firstPing is when a client that has connected is pinged for the first time, up to a fifth more.
-// It comes early to measure the round trip, and reaches busy clients too.
-const firstPing = 2 * time.Second
-
 // client is the connection of a client.
 type client struct {
 	pubsub.Client
-	node *Node
+	server *Server
 
 	web       *webRequest // nil if it is no WebSocket client
 	options   wire.ConnectOptions
@@ -77,11 +73,11 @@ func (c *client) Inspect(b []byte) error {
 	if b[0]|0x20 == 'c' {
 		return nil
 	}
-	c.node.broker.BlockReload()
-	defer c.node.broker.UnblockReload()
+	c.server.broker.BlockReload()
+	defer c.server.broker.UnblockReload()
 	var why error // for the log
 	if speaksHTTP(b) {
-		why = c.node.errHTTP()
+		why = c.server.errHTTP()
 	}
 	switch {
 	case !c.admitted:
@@ -90,7 +86,7 @@ func (c *client) Inspect(b []byte) error {
 		return &transport.Ending{Reason: transport.ReasonProtocol, Text: wire.TextUnknownOp, Err: why}
 	}
 	c.presumed = false
-	if !c.node.clients.confirm(c) {
+	if !c.server.clients.confirm(c) {
 		return tooManyClients
 	}
 	return nil
@@ -115,18 +111,18 @@ func (c *client) Handle(op *wire.Op) error {
 // Closed implements [pubsub.Handler].
 func (c *client) Closed(e *transport.Ending, subscriptions int) {
 	v := c.epitaph(e, subscriptions)
-	c.node.closed.add(v, c.node.options().MaxClosedClients)
-	c.node.engine.Alarms.Cancel(&c.ping)
-	c.node.engine.Alarms.Cancel(&c.login)
+	c.server.closed.add(v, c.server.options().MaxClosedClients)
+	c.server.engine.Alarms.Cancel(&c.ping)
+	c.server.engine.Alarms.Cancel(&c.login)
 	c.tellEnd(e, &v)
-	c.node.clients.remove(c)
+	c.server.clients.remove(c)
 	level := e.Reason.Level()
-	if e.IsProbe() || e == tooManyClients && !c.node.refusedLines.Allow(time.Now(), e.Text) {
+	if e.IsProbe() || e == tooManyClients && !c.server.refusedLines.Allow(time.Now(), e.Text) {
 		level = slog.LevelDebug // these come again and again
 	}
 	c.LogClosed(c.kind(), level)
-	c.node.broker.BlockReload()
-	defer c.node.broker.UnblockReload()
+	c.server.broker.BlockReload()
+	defer c.server.broker.UnblockReload()
 	c.presumed = false // or it might yet be counted elsewhere
 }
 
@@ -146,15 +142,15 @@ func (c *client) connect(op *wire.Op) error {
 	if o.Protocol < 0 || o.Protocol > 1 {
 		return &transport.Ending{Reason: transport.ReasonBadClientProto, Text: wire.TextInvalidClientProtocol}
 	}
-	headers := o.Headers && !c.node.options().NoHeaders
+	headers := o.Headers && !c.server.options().NoHeaders
 	if o.NoResponders && !headers {
 		return &transport.Ending{Reason: transport.ReasonMissingHeaders, Text: wire.TextNoRespondersHeaders}
 	}
 	if !c.connected {
 		c.connected = true
 		c.tellStart()
-		first := min(c.node.firstPing, c.pingInterval(c.node.options()))
-		c.node.engine.Alarms.Set(&c.ping, time.Now().Add(first+rand.N(first/5+1)))
+		first := min(c.server.options().FirstPing, c.pingInterval(c.server.options()))
+		c.server.engine.Alarms.Set(&c.ping, time.Now().Add(first+rand.N(first/5+1)))
 	}
 	c.Connect(o)
 	return nil
@@ -169,12 +165,12 @@ func (c *client) pinged() {
 		return
 	}
 	c.Flush() // what came before the PING is sent before the PONG
-	c.node.urls.introduce(c)
+	c.server.urls.introduce(c)
 }
 
 // checkPing is the client's ping alarm.
 func (c *client) checkPing(now time.Time) time.Time {
-	opts := c.node.options()
+	opts := c.server.options()
 	interval := c.pingInterval(opts)
 	c.CheckPing(now, interval, opts.MaxPingsOut)
 	return now.Add(interval)
@@ -194,10 +190,4 @@ func (c *client) checkLogin(time.Time) time.Time {
 	return time.Time{}
 }
 
-var (
-	pingLine = []byte(wire.PingLine)
-	pongLine = []byte(wire.PongLine)
-)
-
-// standardConnection is what [auth.User] calls a connection to the client port.
-const standardConnection = "STANDARD"
+var pongLine = []byte(wire.PongLine)

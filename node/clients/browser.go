@@ -1,4 +1,4 @@
-package node
+package clients
 
 import (
 	"bytes"
@@ -18,15 +18,11 @@ func speaksHTTP(b []byte) bool {
 	return false
 }
 
-// SetDashboard sets where a browser finds the dashboard of the node; empty is nowhere. The log says it when a browser comes
-// to the port for clients. The browser itself shows nothing of an answer that begins with INFO.
-func (n *Node) SetDashboard(url string) { n.dashboard.Store(&url) }
-
 // errHTTP returns why a client that speaks HTTP is refused.
-func (n *Node) errHTTP() error {
+func (s *Server) errHTTP() error {
 	text := "this port is for NATS clients, and does not speak HTTP"
-	if url := n.dashboard.Load(); url != nil && *url != "" {
-		text += "; the dashboard is at " + *url
+	if url := s.host.Dashboard(); url != "" {
+		text += "; the dashboard is at " + url
 	}
 	return errors.New(text)
 }

@@ -1,6 +1,7 @@
-package node
+package clients
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,22 +12,19 @@ import (
 	"shoal/node/transport"
 )
 
-// DefaultWebSocketHandshake bounds how long a WebSocket connection may take to come about.
-const DefaultWebSocketHandshake = 5 * time.Second
-
 // WebSocketOptions have the node serve clients over WebSocket, on a port of its own. The zero value of
 // every field but Port, and TLS or NoTLS, is its default.
 type WebSocketOptions struct {
 	// Host is the address that clients connect to; it defaults to [Options.Host].
 	Host string
-	// Port is 1 to 65535. [RandomPort] picks a free one.
+	// Port is 1 to 65535. [transport.RandomPort] picks a free one.
 	Port int
 	// Advertise is the host:port or host that WebSocket clients are told instead of Host and Port.
 	Advertise string
 
 	// TLS encrypts the connections. Only its Config and PinnedCerts count: the handshake comes first in any
 	// case, and HandshakeTimeout bounds it.
-	TLS *TLSOptions
+	TLS *transport.TLSOptions
 	// NoTLS serves clients in clear if there is no TLS, as behind a proxy that encrypts.
 	NoTLS bool
 
@@ -55,41 +53,23 @@ type WebSocketOptions struct {
 	PingInterval time.Duration
 }
 
-// withDefaults returns o with every zero field set to its default, nil for nil.
-func (o *WebSocketOptions) withDefaults(all *Options) *WebSocketOptions {
-	if o == nil {
-		return nil
-	}
-	w := *o
-	setDefault(&w.Host, all.Host)
-	setDefault(&w.HandshakeTimeout, DefaultWebSocketHandshake)
-	setDefault(&w.AuthTimeout, all.AuthTimeout)
-	setDefault(&w.PingInterval, all.PingInterval)
-	return &w
-}
-
 // validate returns what no node could run with. o has its defaults.
 func (o *WebSocketOptions) validate() error {
 	if o == nil {
 		return nil
 	}
-	if err := validPort("port", o.Port); err != nil {
+	if err := checkPort(o.Port); err != nil {
 		return err
 	}
-	if o.Advertise != "" {
-		if _, _, err := transport.SplitAdvertised(o.Advertise); err != nil {
-			return fmt.Errorf("advertise: %w", err)
-		}
+	if err := checkAdvertise("advertise", o.Advertise); err != nil {
+		return err
 	}
-	switch {
-	case o.TLS == nil && !o.NoTLS:
+	if o.TLS == nil && !o.NoTLS {
 		return errors.New("tls: there is no certificate; configure one, or no_tls to serve clients in clear")
-	case o.HandshakeTimeout < 0:
-		return fmt.Errorf("handshake_timeout: %v is negative", o.HandshakeTimeout)
-	case o.AuthTimeout < 0:
-		return fmt.Errorf("authorization timeout: %v is negative", o.AuthTimeout)
-	case o.PingInterval < 0:
-		return fmt.Errorf("ping_interval: %v is negative", o.PingInterval)
+	}
+	if err := cmp.Or(checkPositive("handshake_timeout", o.HandshakeTimeout),
+		checkPositive("authorization timeout", o.AuthTimeout), checkPositive("ping_interval", o.PingInterval)); err != nil {
+		return err
 	}
 	if o.TLS != nil {
 		if err := o.TLS.Validate(); err != nil {
@@ -128,27 +108,4 @@ func validResponseHeader(name, value string) error {
 
 func notInHeaderName(r rune) bool {
 	return r <= ' ' || r >= unicode.MaxASCII || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r)
-}
-
-// fixed are the options that hold as long as the node runs; a node without WebSocket has none of them.
-func (o *WebSocketOptions) fixed() (f fixedWebSocket) {
-	if o != nil {
-		f = fixedWebSocket{o.Host, o.Port, o.HandshakeTimeout, o.TLS != nil}
-	}
-	return f
-}
-
-// advertise returns what clients are told, which may change.
-func (o *WebSocketOptions) advertise() string {
-	if o == nil {
-		return ""
-	}
-	return o.Advertise
-}
-
-type fixedWebSocket struct {
-	host             string
-	port             int
-	handshakeTimeout time.Duration
-	encrypted        bool
 }

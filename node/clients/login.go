@@ -1,13 +1,14 @@
-package node
+package clients
 
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 	"time"
 
 	"shoal/node/auth"
-	"shoal/node/pubsub"
 	"shoal/node/transport"
+	"shoal/wire"
 )
 
 // nonceBytes is the size of what clients sign, before it is made text.
@@ -15,7 +16,7 @@ const nonceBytes = 11
 
 // begins has a new client be counted, and be asked to sign something if it may have to.
 func (c *client) begins() {
-	if a := c.authenticator(c.node.options()); a != nil && a.Challenges() {
+	if a := c.authenticator(c.server.options()); a != nil && a.Challenges() {
 		var b [nonceBytes]byte
 		rand.Read(b[:])
 		c.nonce = base64.RawURLEncoding.EncodeToString(b[:])
@@ -56,7 +57,7 @@ func (c *client) limitLogin(opts *Options) {
 	if !c.admitted {
 		end = time.Now().Add(timeout)
 	}
-	c.node.engine.Alarms.Set(&c.login, end)
+	c.server.engine.Alarms.Set(&c.login, end)
 }
 
 // authenticator returns who decides about the client by those options, nil if it is let in.
@@ -68,7 +69,7 @@ func (c *client) authenticator(o *Options) Authenticator {
 }
 
 // tlsOptions returns how the client is encrypted by those options, nil if it is not.
-func (c *client) tlsOptions(o *Options) *TLSOptions {
+func (c *client) tlsOptions(o *Options) *transport.TLSOptions {
 	if c.web != nil {
 		return o.WebSocket.TLS
 	}
@@ -80,13 +81,13 @@ func (c *client) connectionType() string {
 	if c.web != nil {
 		return tokenWebSocket
 	}
-	return standardConnection
+	return auth.StandardConnection
 }
 
 // logIn has the client become who its credentials say it is.
 func (c *client) logIn() error {
 	for done := false; !done; {
-		opts := c.node.options()
+		opts := c.server.options()
 		id, err := c.identify(opts)
 		if err != nil {
 			return err
@@ -95,20 +96,20 @@ func (c *client) logIn() error {
 			return err
 		}
 	}
-	if !c.node.clients.confirm(c) {
+	if !c.server.clients.confirm(c) {
 		return tooManyClients
 	}
-	c.node.engine.Alarms.Cancel(&c.login)
+	c.server.engine.Alarms.Cancel(&c.login)
 	return nil
 }
 
 // becomeBy has the client be who it is by those options, nil if it is nobody. It reports whether they still
 // hold, or it has to log in again.
 func (c *client) becomeBy(opts *Options, id *auth.Identity) (done bool, err error) {
-	c.node.broker.BlockReload()
-	defer c.node.broker.UnblockReload()
+	c.server.broker.BlockReload()
+	defer c.server.broker.UnblockReload()
 	switch {
-	case c.node.options() != opts:
+	case c.server.options() != opts:
 		return false, nil
 	case id != nil:
 		err = c.Login(id)
@@ -159,7 +160,7 @@ func (c *client) credentials() auth.Credentials {
 // authenticate returns who the credentials belong to, or how the connection ends. Its address pays for
 // what is refused.
 func (c *client) authenticate(a Authenticator, credentials auth.Credentials) (*auth.Identity, error) {
-	attempt := c.node.failures.Attempt(c.IP(), credentials)
+	attempt := c.server.options().LoginLimiter.Attempt(c.IP(), credentials)
 	credentials.Suspect = attempt.IsSuspect
 	var id *auth.Identity
 	hold, err := attempt.Try(a.Cost(credentials), func() (err error) {
@@ -167,46 +168,11 @@ func (c *client) authenticate(a Authenticator, credentials auth.Credentials) (*a
 		return err
 	})
 	if err != nil {
-		return nil, refusedLogin(err, hold)
+		refused := &transport.Ending{Reason: transport.ReasonAuthFailure, Err: err, Delay: hold}
+		if !errors.Is(err, auth.ErrBusy) { // a client that gets the error may not retry
+			refused.Text = wire.TextAuthorization
+		}
+		return nil, refused
 	}
 	return id, nil
-}
-
-// reauthorize applies new options to a connected client, and reports false if it has ended the client.
-func (c *client) reauthorize(r *pubsub.Review, opts *Options) bool {
-	switch a := c.authenticator(opts); {
-	case c.EndUnpinned(c.tlsOptions(opts)):
-		return false
-	case c.presumed:
-		c.presumeAgain(opts)
-		return r.Keep(&c.Client)
-	case a != nil:
-		if id := c.renew(a); id != nil {
-			return r.Renew(&c.Client, id)
-		}
-	case c.Account() == GlobalAccount || !c.Identity().Proven():
-		return r.Renew(&c.Client, nil)
-	}
-	c.End(&transport.Ending{Reason: transport.ReasonCredentialsRevoked})
-	return false
-}
-
-// renew returns who the client is by another authenticator, nil if it has to go. Nobody has looked at what a client
-// presented that has proved nothing, so that is looked at now, unless a hash would hold everybody up.
-func (c *client) renew(now Authenticator) *auth.Identity {
-	id, credentials := c.Identity(), c.unproven.Load()
-	if credentials == nil {
-		if renewed := now.Renew(id); renewed != nil || id.Proven() {
-			return renewed
-		}
-		credentials = &auth.Credentials{Certificate: c.Certificate(), ConnectionType: c.connectionType()}
-	}
-	if now.Cost(*credentials) == auth.CostHash {
-		return now.Renew(id)
-	}
-	renewed, err := now.Authenticate(*credentials)
-	if err != nil {
-		return nil
-	}
-	return renewed
 }

@@ -1,4 +1,4 @@
-package node
+package clients
 
 import (
 	"crypto/tls"
@@ -10,7 +10,7 @@ import (
 
 // agree finds out, and carries out, which encryption a new client wants, and sends INFO at the right
 // moment of that.
-func (c *client) agree(t *TLSOptions) error {
+func (c *client) agree(t *transport.TLSOptions) error {
 	c.secureFirst = t.HandshakeFirst
 	if c.secureFirst && t.HandshakeDelay > 0 {
 		if err := c.await(t.HandshakeDelay); err != nil {
@@ -30,9 +30,9 @@ func (c *client) agree(t *TLSOptions) error {
 		}
 	}
 	if t.RateLimit > 0 {
-		ok, suppressed := c.node.handshakes.Allow(time.Now(), c.Addr(), t.RateLimit)
+		ok, suppressed := c.server.handshakes.Allow(time.Now(), c.Addr(), t.RateLimit)
 		if suppressed > 0 {
-			c.node.log.Warn("Connections were refused because of connection_rate_limit", "number", suppressed)
+			c.server.log.Warn("Connections were refused because of connection_rate_limit", "number", suppressed)
 		}
 		if !ok {
 			return &transport.Ending{Reason: transport.ReasonMaxConnections, Text: wire.TextThrottled}

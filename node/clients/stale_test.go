@@ -1,4 +1,4 @@
-package node
+package clients
 
 import (
 	"bufio"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"shoal/node/pubsub"
 	"shoal/wire/wiretest"
 )
 
@@ -33,33 +34,34 @@ func (l slowLog) Handle(ctx context.Context, r slog.Record) error {
 func TestASlowReaderIsNoStaleClient(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprintf("TLS %t", secure), func(t *testing.T) {
-			l := slowLog{slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: LevelTrace}), make(chan struct{}), make(chan struct{})}
+			l := slowLog{slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: pubsub.LevelTrace}), make(chan struct{}), make(chan struct{})}
 			o := Options{Logger: slog.New(l), PingInterval: time.Hour}
-			pki := newPKI(t)
+			server, config := testTLS(t)
 			if secure {
-				o.TLS = pki.options(nil)
+				o.TLS = server
 			}
-			n := startNode(t, o)
-			nc, _ := plain(t, n)
+			s := start(t, o)
+			nc := dialRaw(t, s)
+			readInfo(t, nc)
 			if secure {
-				nc = tls.Client(nc, pki.client(""))
+				nc = tls.Client(nc, config)
 			}
 			p := &wiretest.Conn{T: t, Conn: nc, Reader: bufio.NewReader(nc)}
 			p.Send(wiretest.ConnectQuiet)
 			p.Sync()
-			c := n.clients.all()[0]
+			c := s.clients.all()[0]
 			p.Send("PUB slow 0\r\n\r\n")
 			<-l.begun
 			for i := range 5 { // as often as the alarm rings while the reader is busy
 				c.checkPing(time.Now().Add(time.Duration(i+1) * time.Hour))
 			}
-			for range n.options().MaxPingsOut {
+			for range s.options().MaxPingsOut {
 				p.Want("PING\r\n")
 				p.Send("PONG\r\n")
 			}
 			close(l.goOn)
 			p.Sync()
-			if got := n.Stats().StaleConnections; got != 0 {
+			if got := s.broker.Stats().StaleConnections; got != 0 {
 				t.Errorf("%d clients are stale", got)
 			}
 		})
@@ -70,10 +72,10 @@ func TestASlowReaderIsNoStaleClient(t *testing.T) {
 // without an answer.
 func TestAPartOfAMessageShowsLife(t *testing.T) {
 	const parts = 6
-	n := startNode(t, Options{PingInterval: time.Hour})
-	p := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\n")
+	s := start(t, Options{PingInterval: time.Hour})
+	p := dial(t, s, wiretest.ConnectQuiet+"SUB a 1\r\n")
 	p.Sync()
-	c := n.clients.all()[0]
+	c := s.clients.all()[0]
 	p.Send(fmt.Sprintf("PUB a %d\r\n", parts))
 	for range parts {
 		before := c.State().LastInput
@@ -81,7 +83,7 @@ func TestAPartOfAMessageShowsLife(t *testing.T) {
 		wiretest.Eventually(t, "it has come", func() bool { return c.State().LastInput != before })
 		// No operation has come within the interval, but bytes have.
 		now := time.Now()
-		c.CheckPing(now, now.Sub(time.Unix(0, c.State().LastActive)), n.options().MaxPingsOut)
+		c.CheckPing(now, now.Sub(time.Unix(0, c.State().LastActive)), s.options().MaxPingsOut)
 	}
 	p.Send("\r\n")
 	p.Want("PING\r\nPING\r\n" + wiretest.Msg("a", "1", strings.Repeat("x", parts)))

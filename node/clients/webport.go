@@ -1,6 +1,7 @@
-package node
+package clients
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -30,9 +30,9 @@ const (
 
 // webPort is the port for WebSocket clients.
 type webPort struct {
-	node   *Node
+	server *Server
 	port   *transport.Port
-	server *http.Server
+	http   *http.Server
 	// requests has the [*newcomer] of each [net.Conn] that is not that of a client yet.
 	requests sync.Map
 }
@@ -54,67 +54,38 @@ func (e *WebSocketListenError) Error() string { return "websocket: " + e.Err.Err
 // Unwrap returns the reason.
 func (e *WebSocketListenError) Unwrap() error { return e.Err }
 
-// WebSocketAddr returns the address of the listener for WebSocket clients, or nil if there is none.
-func (n *Node) WebSocketAddr() net.Addr {
-	if n.webPort == nil {
-		return nil
-	}
-	return n.webPort.port.Addr
-}
-
-// WebSocketURL returns a URL under which a WebSocket client on the same machine reaches the node, such as
-// ws://127.0.0.1:8080. It is empty if there is no listener.
-func (n *Node) WebSocketURL() string {
-	if n.webPort == nil {
-		return ""
-	}
-	return n.webPort.scheme() + nearby(n.webPort.port.Addr)
-}
-
 // reserveWebPort takes the port for WebSocket clients, if there is to be one.
-func (n *Node) reserveWebPort(ctx context.Context) (*webPort, error) {
-	o := n.options().WebSocket
+func (s *Server) reserveWebPort(ctx context.Context) (*webPort, error) {
+	o := s.options().WebSocket
 	if o == nil {
 		return nil, nil
 	}
-	port, err := transport.Reserve(ctx, o.Host, strconv.Itoa(max(o.Port, 0)))
+	port, err := reserve(ctx, o.Host, o.Port)
 	if err != nil {
-		return nil, fmt.Errorf("listen on %s: %w", net.JoinHostPort(o.Host, strconv.Itoa(max(o.Port, 0))), err)
+		return nil, err
 	}
-	p := &webPort{node: n, port: port}
-	p.server = &http.Server{
+	p := &webPort{server: s, port: port}
+	p.http = &http.Server{
 		Handler:        http.HandlerFunc(p.upgrade),
 		ReadTimeout:    o.HandshakeTimeout, // for the handshake of TLS as well
 		WriteTimeout:   o.HandshakeTimeout,
 		MaxHeaderBytes: maxWebHeader,
 		ConnState:      p.count,
-		ErrorLog:       slog.NewLogLogger(n.log.Handler(), slog.LevelDebug),
+		ErrorLog:       slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
-	p.server.SetKeepAlivesEnabled(false)
+	p.http.SetKeepAlivesEnabled(false)
 	return p, nil
 }
 
 // advertised returns where clients are told that the port is.
 func (p *webPort) advertised() address {
-	o := p.node.options().WebSocket
+	o := p.server.options().WebSocket
 	return address{o.Host, p.port.Addr.Port}.advertisedAs(o.Advertise)
-}
-
-// listening returns the configured host with the actual port.
-func (p *webPort) listening() string {
-	return p.scheme() + net.JoinHostPort(p.node.options().WebSocket.Host, strconv.Itoa(p.port.Addr.Port))
-}
-
-func (p *webPort) scheme() string {
-	if p.node.options().WebSocket.TLS != nil {
-		return "wss://"
-	}
-	return "ws://"
 }
 
 // listen lets clients connect, and serves them until the port is closed.
 func (p *webPort) listen(running context.Context) error {
-	n := p.node
+	s := p.server
 	listener, err := p.port.Listen()
 	if err != nil {
 		if running.Err() != nil {
@@ -122,13 +93,13 @@ func (p *webPort) listen(running context.Context) error {
 		}
 		return fmt.Errorf("listen on %s: %w", p.port.Addr, err)
 	}
-	listener = n.engine.WithSpareFile(listener)
-	if n.options().WebSocket.TLS != nil {
+	listener = s.engine.WithSpareFile(listener)
+	if s.options().WebSocket.TLS != nil {
 		listener = tls.NewListener(listener, &tls.Config{GetConfigForClient: p.config})
 	}
-	n.engine.Goroutines.Go(func() {
-		if err := p.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) && running.Err() == nil {
-			n.log.Error("Cannot accept WebSocket clients any more", "error", err)
+	s.engine.Goroutines.Go(func() {
+		if err := p.http.Serve(listener); !errors.Is(err, http.ErrServerClosed) && running.Err() == nil {
+			s.log.Error("Cannot accept WebSocket clients any more", "error", err)
 		}
 	})
 	return nil
@@ -136,7 +107,7 @@ func (p *webPort) listen(running context.Context) error {
 
 // config returns the TLS settings for a new connection.
 func (p *webPort) config(*tls.ClientHelloInfo) (*tls.Config, error) {
-	t := p.node.options().WebSocket.TLS
+	t := p.server.options().WebSocket.TLS
 	config := t.Config()
 	if len(t.PinnedCerts) > 0 {
 		config = config.Clone()
@@ -150,27 +121,27 @@ func (p *webPort) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 func (p *webPort) count(nc net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:
-		p.node.engine.Goroutines.Add(1)
+		p.server.engine.Goroutines.Add(1)
 		p.expect(nc)
 	case http.StateHijacked:
 		p.leave(nc)
 	case http.StateClosed:
 		p.leave(nc)
-		p.node.engine.Goroutines.Done()
+		p.server.engine.Goroutines.Done()
 	}
 }
 
 // expect gives a place to a connection that may become that of a client. If there are more than there can be clients, one
 // gives way. A few are let in even if there can be none, so that they learn why.
 func (p *webPort) expect(nc net.Conn) {
-	n := p.node
+	s := p.server
 	addr, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
-	p.requests.Store(nc, n.webRequests.Add(addr.Addr(), func() { nc.Close() }))
-	room := max(n.MaxClients()-n.clients.count(), n.options().share())
-	if n.engine.OutOfFiles() {
+	p.requests.Store(nc, s.webRequests.Add(addr.Addr(), func() { nc.Close() }))
+	room := max(s.options().MaxConnections-s.clients.count(), s.options().MinWebRequests)
+	if s.engine.OutOfFiles() {
 		room = 1
 	}
-	if surplus := n.webRequests.Shed(room); surplus != nil {
+	if surplus := s.webRequests.Shed(room); surplus != nil {
 		surplus.Evict()
 	}
 }
@@ -186,14 +157,14 @@ func (p *webPort) leave(nc net.Conn) {
 // than once, and for a port that there is not.
 func (p *webPort) close() {
 	if p != nil {
-		p.server.Close()
+		p.http.Close()
 		p.port.Close()
 	}
 }
 
 // upgrade makes an HTTP request the connection of a client.
 func (p *webPort) upgrade(w http.ResponseWriter, r *http.Request) {
-	o := p.node.options().WebSocket
+	o := p.server.options().WebSocket
 	if path := r.URL.Path; strings.HasSuffix(path, "/leafnode") || strings.HasSuffix(path, "/mqtt") {
 		p.refuse(w, r, http.StatusNotFound, errors.New("only clients are served"))
 		return
@@ -207,7 +178,7 @@ func (p *webPort) upgrade(w http.ResponseWriter, r *http.Request) {
 	}
 	nc, hijacked, err := transport.AcceptWebSocket(w, r, o.Compression)
 	if hijacked {
-		defer p.node.engine.Goroutines.Done() // see count
+		defer p.server.engine.Goroutines.Done() // see count
 	}
 	if err != nil {
 		p.log(r, slog.LevelDebug, err)
@@ -224,13 +195,13 @@ func (p *webPort) refuse(w http.ResponseWriter, r *http.Request, status int, why
 
 // log logs why a request does not become a connection. Anybody can cause that as often as he likes.
 func (p *webPort) log(r *http.Request, level slog.Level, why error) {
-	n := p.node
+	s := p.server
 	if level >= slog.LevelWarn {
-		if ok, _ := n.warnings.Allow(time.Now(), maxWarnings); !ok {
+		if ok, _ := s.warnings.Allow(time.Now(), maxWarnings); !ok {
 			return
 		}
 	}
-	n.log.Log(r.Context(), level, "WebSocket request refused", "addr", r.RemoteAddr, "error", why)
+	s.log.Log(r.Context(), level, "WebSocket request refused", "addr", r.RemoteAddr, "error", why)
 }
 
 // serve begins to serve a client, which has come by r.
@@ -252,13 +223,13 @@ func (p *webPort) serve(nc net.Conn, r *http.Request, o *WebSocketOptions) {
 			web.forwarded = "[" + ip.String() + "]/"
 		}
 	}
-	c := p.node.newClientBy(nc, web)
-	p.node.greet(c, nil)
+	c := p.server.newClient(nc, web)
+	p.server.greet(c, nil)
 }
 
 // complete adds to credentials what CONNECT has left out.
 func (w *webRequest) complete(c *auth.Credentials) {
-	setDefault(&c.User, w.user)
-	setDefault(&c.Password, w.password)
-	setDefault(&c.Token, w.token)
+	c.User = cmp.Or(c.User, w.user)
+	c.Password = cmp.Or(c.Password, w.password)
+	c.Token = cmp.Or(c.Token, w.token)
 }

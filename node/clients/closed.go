@@ -1,10 +1,11 @@
-package node
+package clients
 
 import (
 	"strings"
 	"sync"
 	"time"
 
+	"shoal/node/pubsub"
 	"shoal/node/transport"
 )
 
@@ -28,7 +29,7 @@ func (c *client) epitaph(e *transport.Ending, subscriptions int) Connection {
 	if e.Reason == transport.ReasonAuthFailure {
 		v.User = c.presented()
 		if !c.connected {
-			v.Account = GlobalAccount // what it was without credentials it has never made use of
+			v.Account = pubsub.GlobalAccount // what it was without credentials it has never made use of
 		}
 	}
 	for _, text := range []*string{&v.Name, &v.Lang, &v.Version, &v.User} {

@@ -1,4 +1,4 @@
-package node
+package clients
 
 import (
 	"context"
@@ -8,14 +8,13 @@ import (
 	"sync"
 
 	"shoal/node/transport"
-	"shoal/wire"
 )
 
 // urls tells clients at which addresses the servers of the cluster serve clients, so that a client
 // that loses this one knows where to go.
 type urls struct {
-	node *Node
-	wake chan struct{}
+	server *Server
+	wake   chan struct{}
 
 	// mu guards the rest. It is held while clients are told, so that none is told an old list after
 	// a newer one; sending never blocks.
@@ -25,15 +24,10 @@ type urls struct {
 	retired bool     // the node itself is not to be connected to any more
 }
 
-func (u *urls) init(n *Node) {
-	u.node = n
-	u.wake = make(chan struct{}, 1)
-}
-
-// changed notes that the list may have changed. It never blocks.
-func (u *urls) changed() {
+// PeersChanged signals that [Host.PeerURLs] may have changed. It never blocks.
+func (s *Server) PeersChanged() {
 	select {
-	case u.wake <- struct{}{}:
+	case s.urls.wake <- struct{}{}:
 	default:
 	}
 }
@@ -45,17 +39,23 @@ func (u *urls) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-u.wake:
-			u.mu.Lock()
-			if u.compute() {
-				u.tell()
-			}
-			u.mu.Unlock()
+			u.refresh()
 		}
 	}
 }
 
-// retire takes the node itself from the list, and tells clients.
-func (u *urls) retire() {
+// refresh updates the lists, and notifies the clients if one has changed.
+func (u *urls) refresh() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.compute() {
+		u.tell()
+	}
+}
+
+// Withdraw removes the server's own addresses from the advertised lists, and notifies the clients.
+func (s *Server) Withdraw() {
+	u := &s.urls
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.retired {
@@ -63,7 +63,7 @@ func (u *urls) retire() {
 	}
 	u.retired = true
 	u.compute()
-	if len(u.list) > 0 || len(u.webList) > 0 || u.node.state.isLame() {
+	if len(u.list) > 0 || len(u.webList) > 0 || s.host.Info().LameDuck {
 		u.tell()
 	}
 }
@@ -92,7 +92,7 @@ func (u *urls) introduce(c *client) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	c.informed.Store(true)
-	info := u.node.clientInfo(c, u.of(c.web != nil), true)
+	info := u.server.clientInfo(c, u.of(c.web != nil), true)
 	c.SendLine(slices.Concat(pongLine, info))
 }
 
@@ -113,20 +113,21 @@ func (u *urls) of(web bool) []string {
 
 // tell sends INFO to all clients that can take it. The caller holds mu.
 func (u *urls) tell() {
-	for _, c := range u.node.clients.all() {
+	for _, c := range u.server.clients.all() {
 		if c.informed.Load() {
-			c.SendLine(u.node.clientInfo(c, u.of(c.web != nil), false))
+			c.SendLine(u.server.clientInfo(c, u.of(c.web != nil), false))
 		}
 	}
 }
 
 // compute makes the lists anew and reports whether one has changed. The caller holds mu.
 func (u *urls) compute() (changed bool) {
-	if u.node.options().Cluster.NoAdvertise {
+	if u.server.options().NoAdvertise {
 		return false
 	}
-	list := u.collect(u.node.ownURLs(), u.list, func(i *wire.ServerInfo) []string { return i.ConnectURLs })
-	webList := u.collect(u.node.ownWebURLs(), u.webList, func(i *wire.ServerInfo) []string { return i.WSConnectURLs })
+	own, ownWeb := u.server.OwnURLs()
+	peers, peersWeb := u.server.host.PeerURLs()
+	list, webList := u.collect(own, peers, u.list), u.collect(ownWeb, peersWeb, u.webList)
 	changed = !slices.Equal(list, u.list) || !slices.Equal(webList, u.webList)
 	u.list, u.webList = list, webList
 	return changed
@@ -134,44 +135,22 @@ func (u *urls) compute() (changed bool) {
 
 // collect returns the list that is made of the node's own addresses and those of its peers. A client that
 // is told no list keeps what it was configured with, so that there is none before there are peers.
-func (u *urls) collect(own, before []string, of func(*wire.ServerInfo) []string) []string {
+func (u *urls) collect(own, peers, before []string) []string {
 	var list []string
 	if !u.retired {
 		list = own
 	}
 	alone := true
-	for _, r := range u.node.routes.list() {
-		if r.sendsAway() {
-			continue
-		}
-		for _, url := range of(r.peer()) {
-			if !slices.Contains(list, url) {
-				list = append(list, url)
-				alone = false
-			}
+	for _, url := range peers {
+		if !slices.Contains(list, url) {
+			list = append(list, url)
+			alone = false
 		}
 	}
 	if alone && before == nil {
 		return nil
 	}
 	return list
-}
-
-// ownURLs returns the addresses of the node's own client port.
-func (n *Node) ownURLs() []string {
-	a := n.advertised.Load()
-	if a == nil {
-		return nil
-	}
-	return a.urls(n.options().ClientAdvertise != "")
-}
-
-// ownWebURLs returns those of its WebSocket port.
-func (n *Node) ownWebURLs() []string {
-	if n.webPort == nil {
-		return nil
-	}
-	return n.webPort.advertised().urls(n.options().WebSocket.Advertise != "")
 }
 
 // urls returns the host:port by which a can be reached: a alone if that is what somebody has configured.
@@ -185,4 +164,21 @@ func (a address) urls(configured bool) []string {
 		list[i] = net.JoinHostPort(host, strconv.Itoa(a.port))
 	}
 	return list
+}
+
+// ConnectURLs returns the addresses that INFO advertises to TCP clients and to WebSocket clients, this server first.
+func (s *Server) ConnectURLs() (tcp, web []string) {
+	return slices.Clone(s.urls.get(false)), slices.Clone(s.urls.get(true))
+}
+
+// OwnURLs returns the addresses at which clients reach this server. There are none before [Server.Listen].
+func (s *Server) OwnURLs() (tcp, web []string) {
+	o := s.options()
+	if s.port != nil {
+		tcp = s.advertised.Load().urls(o.Advertise != "")
+	}
+	if s.webPort != nil {
+		web = s.webPort.advertised().urls(o.WebSocket.Advertise != "")
+	}
+	return tcp, web
 }

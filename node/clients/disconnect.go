@@ -1,0 +1,82 @@
+package clients
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"shoal/node/transport"
+)
+
+// Disconnect ends the connection of a client. The error says that there is none of that number.
+func (s *Server) Disconnect(id uint64) error {
+	c, err := s.client(id)
+	if err == nil {
+		c.End(&transport.Ending{Reason: transport.ReasonKicked})
+	}
+	return err
+}
+
+// SendAway tells one client that it should connect to another node, as a lame duck tells all of them. The
+// error says that there is none of that number, or that it would not understand.
+func (s *Server) SendAway(id uint64) error {
+	c, err := s.client(id)
+	if err != nil {
+		return err
+	}
+	if !c.informed.Load() {
+		return fmt.Errorf("client %d does not take such news", id)
+	}
+	info := s.infoFor(c, s.urls.get(c.web != nil), true)
+	info.LameDuck = true
+	c.SendLine(info.Append(nil))
+	return nil
+}
+
+func (s *Server) client(id uint64) (*client, error) {
+	if c := s.clients.get(id); c != nil {
+		return c, nil
+	}
+	return nil, fmt.Errorf("there is no client %d", id)
+}
+
+// maxDisconnectStep is the longest pause of DisconnectAll. A few clients need not be spread over the whole duration.
+const maxDisconnectStep = time.Second
+
+// DisconnectAll waits for the grace period, and then ends the clients one by one in random order. It takes at most
+// duration in total. When ctx ends, it returns and leaves the remaining clients connected.
+func (s *Server) DisconnectAll(ctx context.Context, grace, duration time.Duration) {
+	if s.clients.count() > 0 {
+		s.pause(ctx, grace)
+	}
+	all := s.clients.all()
+	if len(all) == 0 {
+		return
+	}
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	s.log.Info("Closing existing clients")
+	end := time.Now().Add(duration - grace)
+	for i, c := range all {
+		if i > 0 {
+			// Clients that leave by themselves do not lengthen the steps.
+			step := min(max(time.Until(end), 0)/time.Duration(len(all)-i), maxDisconnectStep)
+			s.pause(ctx, step/2+rand.N(step/2+1))
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		c.End(shutdown)
+	}
+}
+
+// pause waits for d, or until ctx ends or the last client of a stopping server has left.
+func (s *Server) pause(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	case <-s.clients.empty:
+	}
+}
