@@ -82,7 +82,7 @@ func TestReload(t *testing.T) {
 	for _, line := range []string{
 		"Reloaded: max_payload = 2048 (was 1024)\n", "Reloaded: debug = true (was false)\n", "Reloaded: authorization (changed)\n",
 		"Reloaded: prof_port = -1 (was 0)\n", "[DBG]", "Reloaded: pid_file = " + file("pid2"),
-		"Clients were disconnected, as they would not be let in any more number=1",
+		"Disconnected clients that the new configuration does not admit number=1",
 	} {
 		if !strings.Contains(log, line) {
 			t.Errorf("the log has no line %q", line)

@@ -352,7 +352,7 @@ func TestWebSocketOptions(t *testing.T) {
 		{WebSocketOptions{NoTLS: true, Port: 80, AllowedOrigins: []string{"example.com"}},
 			`websocket allowed_origins: "example.com" is not an origin, write it like https://example.com`},
 		{WebSocketOptions{NoTLS: true, Port: 80, AllowedOrigins: []string{"https://a/b"}},
-			`websocket allowed_origins: "https://a/b" is more than an origin, leave out all but scheme, host and port`},
+			`websocket allowed_origins: "https://a/b" is more than an origin, give only the scheme, host and port`},
 		{WebSocketOptions{NoTLS: true, Port: 80, Headers: map[string]string{"a b": "c"}},
 			`websocket headers: "a b" is not the name of a header`},
 		{WebSocketOptions{NoTLS: true, Port: 80, Headers: map[string]string{"a": "b\r\nc: d"}},

@@ -10,7 +10,7 @@ import (
 	"shoal/wire"
 )
 
-// serve greets a new client and starts the goroutine that reads it.
+// accept serves a new connection to the client port.
 func (s *Server) accept(nc net.Conn) {
 	o := s.options()
 	c := s.newClient(nc, nil)
@@ -18,17 +18,18 @@ func (s *Server) accept(nc net.Conn) {
 	s.greet(c, o.TLS)
 }
 
-// greet is serve for a client whose connection may yet have to be encrypted.
+// greet registers a client, sends INFO unless TLS comes first, and starts the reader. t is nil if no TLS
+// handshake follows.
 func (s *Server) greet(c *client, t *transport.TLSOptions) {
 	if s.engine.OutOfFiles() {
-		s.relieveShortage()
+		s.handleOutOfFiles()
 	}
 	refused := s.clients.add(c)
 	if t == nil || !t.HandshakeFirst {
 		if refused == nil {
 			c.sendInfo()
 		} else {
-			c.sendAway()
+			c.sendRefusalInfo()
 		}
 	}
 	if refused != nil {
@@ -39,72 +40,73 @@ func (s *Server) greet(c *client, t *transport.TLSOptions) {
 	c.run(func() error { return c.handshake(t) })
 }
 
-// handshake reads the header of a proxy and agrees on TLS, where these are configured.
+// handshake reads the PROXY header and negotiates TLS, if they are configured.
 func (c *client) handshake(t *transport.TLSOptions) error {
 	if c.awaitsProxy.Load() {
 		if err := c.readProxyHeader(); err != nil {
 			return err
 		}
 		c.awaitsProxy.Store(false)
-		c.server.clients.relocate(c)
+		c.server.clients.updateAddr(c)
 	}
 	if t != nil {
-		if err := c.agree(t); err != nil {
+		if err := c.negotiateTLS(t); err != nil {
 			return err
 		}
 	}
-	c.begin()
+	c.finishHandshake()
 	return nil
 }
 
 // sendInfo sends the first INFO.
 func (c *client) sendInfo() { c.SendLine(c.firstInfo()) }
 
-// sendAway sends INFO to a client that is refused. It tells where else to go, and an error without it would not be
-// understood.
+// sendRefusalInfo sends INFO to a refused client. It lists other servers, and libraries expect it before an
+// error.
 //
-// The line ends without a carriage return. Most libraries do not mind, and read the error that follows. That for
-// JavaScript would take no notice of the error after a complete INFO, nor of the end of the connection, and wait
-// for 20 s. Now it gives up at once, and tries the next server.
-func (c *client) sendAway() {
+// The line ends without a carriage return. Most libraries accept that and read the error that follows. After
+// a
+// complete INFO, the JavaScript library would ignore both the error and the close, and wait for 20 s. This
+// way it
+// tries the next server at once.
+func (c *client) sendRefusalInfo() {
 	c.SendLine(append(bytes.TrimRight(c.firstInfo(), "\r\n"), '\n'))
 }
 
 func (c *client) firstInfo() []byte {
-	return c.server.clientInfo(c, c.server.urls.get(c.web != nil), false)
+	return c.server.infoLine(c, c.server.advertiser.get(c.web != nil), false)
 }
 
-// newClient is newClient for one that has come by web.
+// newClient opens a client on nc. web is nil unless the client uses WebSocket.
 func (s *Server) newClient(nc net.Conn, web *webRequest) *client {
-	c := &client{server: s, options: wire.DefaultConnect, web: web, presumed: true}
+	c := &client{server: s, options: wire.DefaultConnect, web: web, provisional: true}
 	if web != nil {
 		c.Via = web.forwarded
 	}
 	c.Open(s.broker, nc, c)
-	c.begins()
+	c.createNonce()
 	s.totalConnections.Add(1)
 	c.Log(slog.LevelDebug, c.kind()+" connection created")
 	return c
 }
 
-// begin starts the alarms of a registered client, which is as good as connected.
-func (c *client) begin() {
+// finishHandshake gives a registered client its provisional identity and sets its alarms.
+func (c *client) finishHandshake() {
 	s := c.server
-	c.ping.Fire, c.login.Fire = c.checkPing, c.checkLogin
+	c.pingAlarm.Fire, c.loginAlarm.Fire = c.checkPing, c.loginTimedOut
 	s.broker.BlockReload()
 	defer s.broker.UnblockReload()
 	opts := s.options()
 	c.EndUnpinned(c.tlsOptions(opts)) // a reload may have come during the handshake
-	c.presume(opts)
-	s.engine.Alarms.Set(&c.ping, time.Now().Add(c.pingInterval(opts)))
-	c.limitLogin(opts)
-	c.begun.Store(true)
+	c.logInAnonymously(opts)
+	s.engine.Alarms.Set(&c.pingAlarm, time.Now().Add(c.pingInterval(opts)))
+	c.setLoginAlarm(opts)
+	c.handshakeDone.Store(true)
 }
 
-// relieveShortage is called when no descriptor is left. It says why clients are refused, and ends a connection that may never
-// become that of a client.
-func (s *Server) relieveShortage() {
-	if s.refusedLines.Allow(time.Now(), "descriptors") {
+// handleOutOfFiles logs that no file descriptor is left, and closes one pending WebSocket request.
+func (s *Server) handleOutOfFiles() {
+	if s.refusalLogRate.Allow(time.Now(), "descriptors") {
 		s.log.Error("No file descriptor is left for another connection, so clients are refused. Raise LimitNOFILE or ulimit -n")
 	}
 	if c := s.webRequests.Shed(0); c != nil {
@@ -123,7 +125,7 @@ func (s *Server) ServeConn(nc net.Conn) error {
 		return refused
 	}
 	c.sendInfo()
-	c.begin()
+	c.finishHandshake()
 	c.run(nil)
 	return nil
 }
@@ -139,6 +141,6 @@ func (c *client) run(handshake func() error) {
 // FreeFiles ends one WebSocket request and one client that has not logged in, if there are any. The node calls it
 // when another port needs a file descriptor.
 func (s *Server) FreeFiles() {
-	s.relieveShortage()
-	s.clients.makeRoom()
+	s.handleOutOfFiles()
+	s.clients.evictOne()
 }

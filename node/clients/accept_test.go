@@ -9,9 +9,9 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestSentAway looks at the bytes that a client gets that comes in vain: INFO has to end in such a way that no library
-// takes the server for one that is going to answer.
-func TestSentAway(t *testing.T) {
+// TestRefusalInfo checks the bytes that a refused client gets. INFO must end so that no library waits for
+// more.
+func TestRefusalInfo(t *testing.T) {
 	tests := map[string]struct {
 		options Options
 		tune    func(*Server)
@@ -32,7 +32,7 @@ func TestSentAway(t *testing.T) {
 			}
 			info, rest, _ := strings.Cut(string(got), "\n")
 			if !strings.HasPrefix(info, "INFO {") || !strings.HasSuffix(info, "} ") || rest != "-ERR '"+tt.text+"'\r\n" {
-				t.Errorf("it is told %q", got)
+				t.Errorf("got %q", got)
 			}
 		})
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// httpMethods are the first words of what a browser, or a program that speaks HTTP, sends.
+// httpMethods are the beginnings of common HTTP requests.
 var httpMethods = [][]byte{[]byte("GET /"), []byte("HEAD /"), []byte("POST /"), []byte("PUT /"), []byte("OPTIONS ")}
 
-// speaksHTTP reports whether the first bytes of a client are those of an HTTP request.
-func speaksHTTP(b []byte) bool {
+// isHTTP reports whether b begins like an HTTP request.
+func isHTTP(b []byte) bool {
 	for _, method := range httpMethods {
 		if bytes.HasPrefix(b, method) {
 			return true
@@ -18,7 +18,7 @@ func speaksHTTP(b []byte) bool {
 	return false
 }
 
-// errHTTP returns why a client that speaks HTTP is refused.
+// errHTTP returns the error to log for an HTTP request on the client port.
 func (s *Server) errHTTP() error {
 	text := "this port is for NATS clients, and does not speak HTTP"
 	if url := s.host.Dashboard(); url != "" {

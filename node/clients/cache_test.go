@@ -8,9 +8,9 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestCacheLetsGoOfConnections has many subscribers come and go, and wants their memory to be freed
-// although the publisher that knew them goes on.
-func TestCacheLetsGoOfConnections(t *testing.T) {
+// TestCacheReleasesConnections checks that the memory of closed subscribers is freed while their publisher
+// stays.
+func TestCacheReleasesConnections(t *testing.T) {
 	const subscribers = 300
 	s := start(t, Options{})
 	p := dial(t, s, wiretest.ConnectQuiet)
@@ -33,7 +33,7 @@ func TestCacheLetsGoOfConnections(t *testing.T) {
 	}
 	wiretest.Eventually(t, "the subscribers have left", func() bool { return s.Stats().Connections == 1 })
 	p.Send("SUB own 1\r\n")
-	wiretest.Eventually(t, "nothing holds them", func() bool {
+	wiretest.Eventually(t, "the subscribers are freed", func() bool {
 		publish()
 		p.Send("PUB own 0\r\n\r\n") // the last message must not hold them either
 		p.Want(wiretest.Msg("own", "1", ""))

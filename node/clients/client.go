@@ -19,40 +19,42 @@ type client struct {
 	pubsub.Client
 	server *Server
 
-	web       *webRequest // nil if it is no WebSocket client
+	web       *webRequest // nil unless the client uses WebSocket
 	options   wire.ConnectOptions
 	connected bool   // CONNECT was accepted
-	started   bool   // the first byte was seen
+	hasInput  bool   // the first byte was seen
 	ponged    bool   // a PING that followed CONNECT was answered
-	nonce     string // that the client may have to sign
+	nonce     string // the challenge for nkey users, or empty
 
-	// unproven is what the client has presented although it did not have to, nil if that is nothing.
-	unproven atomic.Pointer[auth.Credentials]
-	said     atomic.Pointer[introduction]
+	// unchecked holds credentials that the client sent but did not need, or nil. A reload may need them.
+	unchecked atomic.Pointer[auth.Credentials]
+	profile   atomic.Pointer[profile]
 
-	// secureFirst says that the handshake of TLS comes, or has come, before INFO.
-	secureFirst bool
-	// inProcess says that the client has no socket, and needs no TLS.
+	// tlsFirst is set if the TLS handshake precedes INFO.
+	tlsFirst bool
+	// inProcess is set if the client has no socket and needs no TLS.
 	inProcess bool
-	// awaitsProxy says that a proxy may yet tell where the client is.
+	// awaitsProxy is set while a PROXY header may still change the client's address.
 	awaitsProxy atomic.Bool
 
-	// begun says that encryption is agreed on, and the alarms are set.
-	begun atomic.Bool
-	// informed says that the first PONG was sent, after which the client expects INFO at any time.
-	informed atomic.Bool
+	// handshakeDone is set once TLS is negotiated and the alarms are set.
+	handshakeDone atomic.Bool
+	// acceptsInfo is set after the first PONG if the client accepts INFO at any time.
+	acceptsInfo atomic.Bool
 
-	newcomer *throttle.Ticket // its place as long as it has not logged in
-	loggedIn bool             // it has, or need not, and has sent something
+	ticket   *throttle.Ticket // the client's entry in the lobby, until it logs in
+	loggedIn bool             // the client is admitted and has sent something
 
-	ping  transport.Alarm
-	login transport.Alarm // ends a client that does not authenticate in time
+	pingAlarm  transport.Alarm
+	loginAlarm transport.Alarm // ends a client that does not authenticate in time
 
-	// What follows is guarded by changing of the accounts: the reader holds it for reading, others for writing.
+	// The broker's reload lock guards the fields below. Only a reload, or the reader while it blocks reloads,
+	// uses them.
 
-	admitted bool // no credentials are needed, or they were good
-	// presumed says that the client has done nothing yet, so who it is may yet become another.
-	presumed bool
+	admitted bool // the credentials were valid, or none are needed
+	// provisional is set until the client's first operation. Until then a reload replaces its identity
+	// freely.
+	provisional bool
 }
 
 // kind returns the name of the connection type in the log.
@@ -66,26 +68,26 @@ func (c *client) kind() string {
 // Inspect implements [pubsub.Handler]. A client that must authenticate has to begin with CONNECT: nothing else
 // it sends is worth parsing.
 func (c *client) Inspect(b []byte) error {
-	if c.started {
+	if c.hasInput {
 		return nil
 	}
-	c.started = true
+	c.hasInput = true
 	if b[0]|0x20 == 'c' {
 		return nil
 	}
 	c.server.broker.BlockReload()
 	defer c.server.broker.UnblockReload()
-	var why error // for the log
-	if speaksHTTP(b) {
-		why = c.server.errHTTP()
+	var cause error // for the log
+	if isHTTP(b) {
+		cause = c.server.errHTTP()
 	}
 	switch {
 	case !c.admitted:
-		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization, Err: why}
-	case why != nil:
-		return &transport.Ending{Reason: transport.ReasonProtocol, Text: wire.TextUnknownOp, Err: why}
+		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization, Err: cause}
+	case cause != nil:
+		return &transport.Ending{Reason: transport.ReasonProtocol, Text: wire.TextUnknownOp, Err: cause}
 	}
-	c.presumed = false
+	c.provisional = false
 	if !c.server.clients.confirm(c) {
 		return tooManyClients
 	}
@@ -96,7 +98,7 @@ func (c *client) Inspect(b []byte) error {
 func (c *client) Handle(op *wire.Op) error {
 	switch op.Verb {
 	case wire.Ping:
-		c.pinged()
+		c.handlePing()
 	case wire.Connect:
 		return c.connect(op)
 	case wire.Info:
@@ -110,28 +112,28 @@ func (c *client) Handle(op *wire.Op) error {
 
 // Closed implements [pubsub.Handler].
 func (c *client) Closed(e *transport.Ending, subscriptions int) {
-	v := c.epitaph(e, subscriptions)
+	v := c.describeClosed(e, subscriptions)
 	c.server.closed.add(v, c.server.options().MaxClosedClients)
-	c.server.engine.Alarms.Cancel(&c.ping)
-	c.server.engine.Alarms.Cancel(&c.login)
-	c.tellEnd(e, &v)
+	c.server.engine.Alarms.Cancel(&c.pingAlarm)
+	c.server.engine.Alarms.Cancel(&c.loginAlarm)
+	c.notifyClosed(e, &v)
 	c.server.clients.remove(c)
 	level := e.Reason.Level()
-	if e.IsProbe() || e == tooManyClients && !c.server.refusedLines.Allow(time.Now(), e.Text) {
-		level = slog.LevelDebug // these come again and again
+	if e.IsProbe() || e == tooManyClients && !c.server.refusalLogRate.Allow(time.Now(), e.Text) {
+		level = slog.LevelDebug // these repeat often
 	}
 	c.LogClosed(c.kind(), level)
 	c.server.broker.BlockReload()
 	defer c.server.broker.UnblockReload()
-	c.presumed = false // or it might yet be counted elsewhere
+	c.provisional = false // keeps a reload from counting the client in another account
 }
 
-// connect carries out CONNECT, which may come more than once.
+// connect handles CONNECT, which a client may repeat.
 func (c *client) connect(op *wire.Op) error {
 	if err := c.options.Merge(op.Arg); err != nil {
 		return err
 	}
-	c.introduce()
+	c.storeProfile()
 	o := &c.options
 	if o.Account != "" || o.NewAccount {
 		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
@@ -148,24 +150,24 @@ func (c *client) connect(op *wire.Op) error {
 	}
 	if !c.connected {
 		c.connected = true
-		c.tellStart()
+		c.notifyConnected()
 		first := min(c.server.options().FirstPing, c.pingInterval(c.server.options()))
-		c.server.engine.Alarms.Set(&c.ping, time.Now().Add(first+rand.N(first/5+1)))
+		c.server.engine.Alarms.Set(&c.pingAlarm, time.Now().Add(first+rand.N(first/5+1)))
 	}
 	c.Connect(o)
 	return nil
 }
 
-// pinged answers PING. The first answer to a client that can take it is followed by a second INFO.
-func (c *client) pinged() {
+// handlePing answers PING. A second INFO follows the first PONG if the client's protocol version allows it.
+func (c *client) handlePing() {
 	first := c.connected && !c.ponged
 	c.ponged = c.ponged || c.connected
 	if !first || c.options.Protocol < 1 {
 		c.Reply(pongLine)
 		return
 	}
-	c.Flush() // what came before the PING is sent before the PONG
-	c.server.urls.introduce(c)
+	c.Flush() // earlier output must precede the PONG
+	c.server.advertiser.sendFirstPong(c)
 }
 
 // checkPing is the client's ping alarm.
@@ -176,7 +178,7 @@ func (c *client) checkPing(now time.Time) time.Time {
 	return now.Add(interval)
 }
 
-// pingInterval returns, by those options, the time between two PINGs to the client if it is silent.
+// pingInterval returns the ping interval of the client's port.
 func (c *client) pingInterval(o *Options) time.Duration {
 	if c.web != nil {
 		return o.WebSocket.PingInterval
@@ -184,8 +186,8 @@ func (c *client) pingInterval(o *Options) time.Duration {
 	return o.PingInterval
 }
 
-// checkLogin is the alarm of a client that has not authenticated in time.
-func (c *client) checkLogin(time.Time) time.Time {
+// loginTimedOut is the client's login alarm.
+func (c *client) loginTimedOut(time.Time) time.Time {
 	c.End(&transport.Ending{Reason: transport.ReasonAuthTimeout, Text: wire.TextAuthTimeout})
 	return time.Time{}
 }

@@ -9,36 +9,36 @@ import (
 	"shoal/node/transport"
 )
 
-// closedClients are the clients that have gone last.
+// closedClients holds the most recently closed connections.
 type closedClients struct {
-	mu   sync.Mutex   // guards the rest
+	mu   sync.Mutex   // guards the fields below
 	ring []Connection // grows up to its limit, and is overwritten from then on
-	next int          // the oldest one, once the ring has its full size
+	next int          // the index of the oldest entry once the ring is full
 }
 
-// longestRemembered bounds what is kept of each text that a client has said of itself, in bytes.
-const longestRemembered = 128
+// maxClosedText limits each text in the record of a closed connection, in bytes.
+const maxClosedText = 128
 
-// epitaph describes a client that goes. One that was refused has the name that it has given. Texts are
-// copied, so that they hold nothing else in memory.
-func (c *client) epitaph(e *transport.Ending, subscriptions int) Connection {
+// describeClosed returns the record of a closing client. After a failed login it has the user name that the
+// client claimed. Texts are copied, so that the record keeps no other memory alive.
+func (c *client) describeClosed(e *transport.Ending, subscriptions int) Connection {
 	v := c.describe()
 	v.IP, v.Port = c.HostPort()
 	v.Stop, v.Reason = time.Now(), string(e.Reason)
 	v.Subscriptions, v.Pending, v.Certificates = subscriptions, e.Pending, nil
 	if e.Reason == transport.ReasonAuthFailure {
-		v.User = c.presented()
+		v.User = c.claimedUser()
 		if !c.connected {
-			v.Account = pubsub.GlobalAccount // what it was without credentials it has never made use of
+			v.Account = pubsub.GlobalAccount // the client never used its provisional account
 		}
 	}
 	for _, text := range []*string{&v.Name, &v.Lang, &v.Version, &v.User} {
-		*text = strings.Clone((*text)[:min(len(*text), longestRemembered)])
+		*text = strings.Clone((*text)[:min(len(*text), maxClosedText)])
 	}
 	return *v
 }
 
-// add remembers a client, and forgets the oldest ones above the limit.
+// add records a connection and drops the oldest records above the limit.
 func (t *closedClients) add(v Connection, limit int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,8 +58,7 @@ func (t *closedClients) add(v Connection, limit int) {
 	}
 }
 
-// latest returns a copy of what is remembered, up to a number of clients, the one last that has gone
-// last. The caller holds the lock.
+// latest returns a copy of the newest limit records, the oldest first. The caller holds mu.
 func (t *closedClients) latest(limit int) []Connection {
 	all := make([]Connection, 0, len(t.ring))
 	all = append(all, t.ring[t.next:]...)
@@ -67,7 +66,7 @@ func (t *closedClients) latest(limit int) []Connection {
 	return all[max(0, len(all)-limit):]
 }
 
-// all returns what is remembered, the client last that has gone last.
+// all returns a copy of all records, the oldest first.
 func (t *closedClients) all() []Connection {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -19,7 +19,7 @@ func TestClosedClients(t *testing.T) {
 			got = append(got, c.ID)
 		}
 		if !slices.Equal(got, ids) {
-			t.Errorf("remembered are %v, want %v", got, ids)
+			t.Errorf("got IDs %v, want %v", got, ids)
 		}
 	}
 	want()

@@ -11,45 +11,46 @@ import (
 	"shoal/subjects"
 )
 
-// Connection describes a client at one moment, or when it has gone.
+// Connection describes an open or closed client connection.
 type Connection struct {
 	// ID is the number of the connection.
 	ID uint64
-	// IP and Port are the address of the other side. They are empty for a connection within the process.
+	// IP and Port are the client's address. They are empty for a connection within the process.
 	IP   string
 	Port int
-	// Start is when the connection was made, LastActivity when messages were sent last or something came.
+	// Start is when the connection opened. LastActivity is the time of the last operation received or message
+	// sent.
 	Start, LastActivity time.Time
-	// Stop is when it has ended, zero while it has not, and Reason why.
+	// Stop and Reason say when and why the connection ended. They are zero while it is open.
 	Stop   time.Time
 	Reason string
-	// RTT is the last round trip that is known, 0 if there was none.
+	// RTT is the last measured round trip time, or 0.
 	RTT time.Duration
 	// Pending is the number of bytes that wait to be written.
 	Pending int
-	// InMsgs to OutBytes are messages and their bytes of payload, as the node sees them.
+	// InMsgs to OutBytes count the messages and payload bytes that the server received and sent.
 	InMsgs, InBytes, OutMsgs, OutBytes uint64
-	// Stalls is the number of times that the client was held up for a crowded consumer.
+	// Stalls counts how often the client was paused for a slow consumer.
 	Stalls uint64
-	// Subscriptions is the number of subscriptions, when it ended if it has.
+	// Subscriptions is the number of subscriptions, now or when the connection ended.
 	Subscriptions int
-	// Name, Lang and Version are what the client says of itself.
+	// Name, Lang and Version come from the client's CONNECT.
 	Name, Lang, Version string
-	// User is who it turned out to be, Account the name of its account.
+	// User and Account name the client's user and account.
 	User, Account string
-	// WebSocket says that the client has come over WebSocket.
+	// WebSocket is set if the client uses WebSocket.
 	WebSocket bool
-	// TLSVersion and TLSCipher are how it is encrypted, 0 if it is not, see crypto/tls. TLSFirst says that the
-	// handshake came before everything else.
+	// TLSVersion and TLSCipher are constants of crypto/tls, or 0 without TLS. TLSFirst is set if the
+	// handshake preceded INFO.
 	TLSVersion, TLSCipher uint16
 	TLSFirst              bool
-	// Certificates are what the other side has shown while the connection is open, its own first.
+	// Certificates is the client's chain, leaf first. It is nil for a closed connection.
 	Certificates []*x509.Certificate
-	// Subscribed are the subscriptions, if they were asked for and the connection is open.
+	// Subscribed lists the subscriptions of an open connection, if the query asks for them.
 	Subscribed []pubsub.Subscription
 }
 
-// ConnectionState is whether a client is still there.
+// ConnectionState selects open connections, closed ones, or both.
 type ConnectionState int
 
 // The states of connections.
@@ -59,49 +60,48 @@ const (
 	ConnectionAny
 )
 
-// ConnectionQuery says which connections are of interest. A zero field makes no difference.
+// ConnectionQuery selects connections. The zero value selects all open ones.
 type ConnectionQuery struct {
 	State ConnectionState
 	// Sort is one of [ConnectionOrders]; anything else is like "cid".
 	Sort string
-	// Offset and Limit are the part of the connections that is returned. A Limit of 0 is all.
+	// Offset and Limit select a page. A Limit of 0 means no limit.
 	Offset, Limit int
-	// ID is the number of the only connection.
+	// ID selects one connection.
 	ID uint64
-	// User and Account are those of the connections.
+	// User and Account select the connections of one user or account.
 	User, Account string
-	// Subject may have wildcards: the connections are open and have a subscription that shares a
-	// subject with it.
+	// Subject selects open connections with a subscription that overlaps it. It may have wildcards.
 	Subject string
 	// Subscribed asks for the subscriptions.
 	Subscribed bool
 }
 
-// connectionOrders compare by what precedes the number of the connection, if there is something.
+// connectionOrders maps sort orders to comparisons. The ID breaks ties, and nil sorts by ID only.
 var connectionOrders = map[string]func(a, b *Connection) int{
 	"cid":        nil,
 	"start":      nil,
-	"subs":       most(func(c *Connection) int { return c.Subscriptions }),
-	"pending":    most(func(c *Connection) int { return c.Pending }),
-	"msgs_to":    most(func(c *Connection) uint64 { return c.OutMsgs }),
-	"msgs_from":  most(func(c *Connection) uint64 { return c.InMsgs }),
-	"bytes_to":   most(func(c *Connection) uint64 { return c.OutBytes }),
-	"bytes_from": most(func(c *Connection) uint64 { return c.InBytes }),
-	"last":       most(func(c *Connection) int64 { return c.LastActivity.UnixNano() }),
-	"idle":       most(func(c *Connection) int64 { return -c.LastActivity.UnixNano() }),
-	"uptime":     most(func(c *Connection) int64 { return -int64(c.age()) }),
-	"rtt":        most(func(c *Connection) time.Duration { return c.RTT }),
-	"stop":       most(func(c *Connection) int64 { return c.Stop.UnixNano() }),
+	"subs":       descending(func(c *Connection) int { return c.Subscriptions }),
+	"pending":    descending(func(c *Connection) int { return c.Pending }),
+	"msgs_to":    descending(func(c *Connection) uint64 { return c.OutMsgs }),
+	"msgs_from":  descending(func(c *Connection) uint64 { return c.InMsgs }),
+	"bytes_to":   descending(func(c *Connection) uint64 { return c.OutBytes }),
+	"bytes_from": descending(func(c *Connection) uint64 { return c.InBytes }),
+	"last":       descending(func(c *Connection) int64 { return c.LastActivity.UnixNano() }),
+	"idle":       descending(func(c *Connection) int64 { return -c.LastActivity.UnixNano() }),
+	"uptime":     descending(func(c *Connection) int64 { return -int64(c.uptime()) }),
+	"rtt":        descending(func(c *Connection) time.Duration { return c.RTT }),
+	"stop":       descending(func(c *Connection) int64 { return c.Stop.UnixNano() }),
 	"reason":     func(a, b *Connection) int { return strings.Compare(a.Reason, b.Reason) },
 }
 
-// most makes an order in which those come first that have most of something.
-func most[T cmp.Ordered](of func(*Connection) T) func(a, b *Connection) int {
+// descending returns a comparison that puts the largest value first.
+func descending[T cmp.Ordered](of func(*Connection) T) func(a, b *Connection) int {
 	return func(a, b *Connection) int { return cmp.Compare(of(b), of(a)) }
 }
 
-// ConnectionOrders returns what connections can be sorted by. "cid", "start" and "reason" ascend,
-// "uptime" begins with the youngest, and all others with the largest value.
+// ConnectionOrders returns the valid sort orders. "cid", "start", "reason" and "uptime" ascend; all others
+// descend.
 func ConnectionOrders() []string {
 	var names []string
 	for name := range connectionOrders {
@@ -111,29 +111,29 @@ func ConnectionOrders() []string {
 	return names
 }
 
-// candidate is a connection that may be on the page. view is nil as long as nobody needs it.
+// candidate is a connection that matches a query. view is nil until it is needed.
 type candidate struct {
 	id   uint64
-	open *client // nil if it has gone
+	open *client // nil for a closed connection
 	view *Connection
 }
 
-// Connections returns the clients that q asks for, and how many there are in all parts. No lock is held
-// while more than one of them is looked at.
+// Connections returns one page of the clients that match q, and the total on all pages. It holds no lock from
+// one client to the next.
 func (s *Server) Connections(q ConnectionQuery) (page []Connection, total int) {
 	order := connectionOrders[q.Sort]
 	var list []candidate
 	if q.State != ConnectionOpen && q.Subject == "" {
 		closed := s.closed.all()
 		for i := range closed {
-			if c := &closed[i]; c.isIn(&q) {
+			if c := &closed[i]; c.matches(&q) {
 				list = append(list, candidate{id: c.ID, view: c})
 			}
 		}
 	}
 	if q.State != ConnectionClosed {
 		for _, c := range s.clients.all() {
-			if !c.isIn(&q) {
+			if !c.matches(&q) {
 				continue
 			}
 			found := candidate{id: c.ID, open: c}
@@ -171,13 +171,13 @@ func (s *Server) Connections(q ConnectionQuery) (page []Connection, total int) {
 	return page, len(list)
 }
 
-// isIn reports whether a client that has gone is one of those that q asks for.
-func (v *Connection) isIn(q *ConnectionQuery) bool {
+// matches reports whether q selects a closed connection.
+func (v *Connection) matches(q *ConnectionQuery) bool {
 	return (q.ID == 0 || v.ID == q.ID) && (q.Account == "" || v.Account == q.Account) && (q.User == "" || v.User == q.User)
 }
 
-// isIn reports whether a client is one of those that q asks for.
-func (c *client) isIn(q *ConnectionQuery) bool {
+// matches reports whether q selects the client.
+func (c *client) matches(q *ConnectionQuery) bool {
 	switch {
 	case q.ID != 0 && c.ID != q.ID,
 		q.Account != "" && c.Account() != q.Account,
@@ -192,9 +192,9 @@ func (c *client) isIn(q *ConnectionQuery) bool {
 	})
 }
 
-// describe returns what is known of a client, without what takes long.
+// describe returns the client's description without the expensive fields: address and subscriptions.
 func (c *client) describe() *Connection {
-	out, said := c.State(), c.introduction()
+	out, said := c.State(), c.loadProfile()
 	v := &Connection{
 		ID:            c.ID,
 		Start:         c.Start,
@@ -215,14 +215,14 @@ func (c *client) describe() *Connection {
 		WebSocket:     c.web != nil,
 	}
 	if state := c.TLS(); state != nil {
-		v.TLSVersion, v.TLSCipher, v.TLSFirst = state.Version, state.CipherSuite, c.secureFirst
+		v.TLSVersion, v.TLSCipher, v.TLSFirst = state.Version, state.CipherSuite, c.tlsFirst
 		v.Certificates = state.PeerCertificates
 	}
 	return v
 }
 
-// age is how long the connection is there, or was.
-func (v *Connection) age() time.Duration {
+// uptime returns how long the connection has been open, or was open.
+func (v *Connection) uptime() time.Duration {
 	if v.Stop.IsZero() {
 		return time.Since(v.Start)
 	}

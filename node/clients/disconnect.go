@@ -9,7 +9,7 @@ import (
 	"shoal/node/transport"
 )
 
-// Disconnect ends the connection of a client. The error says that there is none of that number.
+// Disconnect ends the connection of a client. It fails if there is no client with that ID.
 func (s *Server) Disconnect(id uint64) error {
 	c, err := s.client(id)
 	if err == nil {
@@ -18,17 +18,17 @@ func (s *Server) Disconnect(id uint64) error {
 	return err
 }
 
-// SendAway tells one client that it should connect to another node, as a lame duck tells all of them. The
-// error says that there is none of that number, or that it would not understand.
+// SendAway asks one client to connect to another server, with the INFO of lame duck mode. It fails if there
+// is no client with that ID, or if the client does not accept INFO updates.
 func (s *Server) SendAway(id uint64) error {
 	c, err := s.client(id)
 	if err != nil {
 		return err
 	}
-	if !c.informed.Load() {
-		return fmt.Errorf("client %d does not take such news", id)
+	if !c.acceptsInfo.Load() {
+		return fmt.Errorf("client %d does not accept INFO updates", id)
 	}
-	info := s.infoFor(c, s.urls.get(c.web != nil), true)
+	info := s.infoFor(c, s.advertiser.get(c.web != nil), true)
 	info.LameDuck = true
 	c.SendLine(info.Append(nil))
 	return nil

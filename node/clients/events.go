@@ -12,10 +12,10 @@ type Observer interface {
 	Refused(describe func() Connection)
 }
 
-// tellStart tells the service of the system, if there is one, of a client that has logged in.
-func (c *client) tellStart() {
-	if s := c.server.host.Observer(); s != nil {
-		s.Connected(c.Account(), func() Connection {
+// notifyConnected reports the client's login to the observer.
+func (c *client) notifyConnected() {
+	if observer := c.server.host.Observer(); observer != nil {
+		observer.Connected(c.Account(), func() Connection {
 			v := c.describe()
 			v.IP, v.Port = c.HostPort()
 			return *v
@@ -23,31 +23,17 @@ func (c *client) tellStart() {
 	}
 }
 
-// tellEnd tells it of a client that has gone, as v describes it.
-func (c *client) tellEnd(e *transport.Ending, v *Connection) {
-	s := c.server.host.Observer()
-	if s == nil {
+// notifyClosed reports the client's end to the observer. v is its final description.
+func (c *client) notifyClosed(e *transport.Ending, v *Connection) {
+	observer := c.server.host.Observer()
+	if observer == nil {
 		return
 	}
 	describe := func() Connection { return *v }
 	if c.connected {
-		s.Disconnected(v.Account, describe)
+		observer.Disconnected(v.Account, describe)
 	}
 	if e.Reason == transport.ReasonAuthFailure {
-		s.Refused(describe)
+		observer.Refused(describe)
 	}
-}
-
-// presented returns the name that a client has given, whether it is true or not.
-func (c *client) presented() string {
-	o := &c.options
-	switch {
-	case o.NKey != "":
-		return o.NKey[:min(len(o.NKey), longestRemembered)]
-	case o.User != "":
-		return o.User[:min(len(o.User), longestRemembered)]
-	case o.Token != "":
-		return hiddenToken
-	}
-	return ""
 }

@@ -3,13 +3,15 @@ package clients
 import (
 	"crypto/tls"
 	"errors"
+	"net"
 	"runtime"
+	"strconv"
 
 	"shoal/node/transport"
 	"shoal/wire"
 )
 
-// address is a host and a port that clients are told.
+// address is a host and a port for INFO.
 type address struct {
 	host string
 	port int
@@ -20,10 +22,11 @@ func (s *Server) setAdvertised(hostport string) {
 	s.advertised.Store(&a)
 }
 
-// advertisedAs returns what clients are told instead of a, if that is something else.
+// advertisedAs returns a with the host, and the port if there is one, of hostport. An empty hostport changes
+// nothing.
 func (a address) advertisedAs(hostport string) address {
 	if hostport != "" {
-		host, port, _ := transport.SplitAdvertised(hostport) // was validated
+		host, port, _ := transport.SplitAdvertised(hostport) // already validated
 		a.host = host
 		if port != 0 {
 			a.port = port
@@ -32,13 +35,13 @@ func (a address) advertisedAs(hostport string) address {
 	return a
 }
 
-// clientInfo returns the INFO line for a client, with the addresses of the cluster: the first one,
-// an update, or, if connected, the one that follows the first PONG.
-func (s *Server) clientInfo(c *client, urls []string, connected bool) []byte {
+// infoLine renders the result of infoFor.
+func (s *Server) infoLine(c *client, urls []string, connected bool) []byte {
 	return s.infoFor(c, urls, connected).Append(nil)
 }
 
-// infoFor is what clientInfo writes.
+// infoFor returns the INFO for a client, with urls as the addresses of the cluster. connected selects the
+// INFO that follows the first PONG, and not the greeting or an update.
 func (s *Server) infoFor(c *client, urls []string, connected bool) *wire.ServerInfo {
 	a := *s.advertised.Load()
 	if c.web != nil {
@@ -56,14 +59,14 @@ func (s *Server) infoFor(c *client, urls []string, connected bool) *wire.ServerI
 		info.TLSRequired = s.options().WebSocket.TLS != nil
 		info.TLSAvailable = info.TLSRequired
 	case t != nil && !c.inProcess:
-		info.TLSRequired = !t.AllowPlain || c.secureFirst
+		info.TLSRequired = !t.AllowPlain || c.tlsFirst
 		info.TLSAvailable = t.AllowPlain
 		info.TLSVerify = t.Config().ClientAuth == tls.RequireAndVerifyClientCert
 	}
-	if !connected && !c.informed.Load() {
-		info.Nonce = c.nonce // is of use in the first one
+	if !connected && !c.acceptsInfo.Load() {
+		info.Nonce = c.nonce // only the greeting needs it
 		if c.awaitsProxy.Load() {
-			info.ClientIP = "" // is yet to be told
+			info.ClientIP = "" // not known yet
 		}
 	}
 	if connected {
@@ -83,6 +86,32 @@ func (s *Server) Advertise(hostport string) error {
 		return errors.New("client_advertise: the node has not been started")
 	}
 	s.setAdvertised(hostport)
-	s.urls.publish()
+	s.advertiser.publish()
 	return nil
+}
+
+// urls returns each host:port at which a is reachable. It expands a wildcard host, unless a was configured
+// for advertising.
+func (a address) urls(configured bool) []string {
+	hosts := []string{a.host}
+	if !configured {
+		hosts = transport.ReachableHosts(a.host)
+	}
+	list := make([]string, len(hosts))
+	for i, host := range hosts {
+		list[i] = net.JoinHostPort(host, strconv.Itoa(a.port))
+	}
+	return list
+}
+
+// OwnURLs returns the addresses at which clients reach this server. There are none before [Server.Listen].
+func (s *Server) OwnURLs() (tcp, web []string) {
+	o := s.options()
+	if s.port != nil {
+		tcp = s.advertised.Load().urls(o.Advertise != "")
+	}
+	if s.webPort != nil {
+		web = s.webPort.advertised().urls(o.WebSocket.Advertise != "")
+	}
+	return tcp, web
 }

@@ -11,11 +11,11 @@ import (
 	"shoal/wire"
 )
 
-// nonceBytes is the size of what clients sign, before it is made text.
+// nonceBytes is the size of a nonce before encoding.
 const nonceBytes = 11
 
-// begins has a new client be counted, and be asked to sign something if it may have to.
-func (c *client) begins() {
+// createNonce gives a new client a nonce if any user logs in with a signature.
+func (c *client) createNonce() {
 	if a := c.authenticator(c.server.options()); a != nil && a.Challenges() {
 		var b [nonceBytes]byte
 		rand.Read(b[:])
@@ -23,9 +23,9 @@ func (c *client) begins() {
 	}
 }
 
-// presume has a client that has done nothing be who it is without credentials. The caller holds changing of
-// the accounts.
-func (c *client) presume(opts *Options) {
+// logInAnonymously gives a provisional client the identity for clients without credentials. If there is none,
+// the client is not admitted. The caller blocks reloads, or runs within one.
+func (c *client) logInAnonymously(opts *Options) {
 	authenticator := c.authenticator(opts)
 	c.admitted = authenticator == nil
 	if !c.admitted {
@@ -37,18 +37,9 @@ func (c *client) presume(opts *Options) {
 	_ = c.Login(nil) // cannot fail
 }
 
-// presumeAgain is presume for options that have changed since. The caller holds changing of the accounts.
-func (c *client) presumeAgain(opts *Options) {
-	was := c.admitted
-	c.presume(opts)
-	if c.begun.Load() && c.admitted != was {
-		c.limitLogin(opts)
-	}
-}
-
-// limitLogin has the client end unless it logs in in time, if it has to. The caller holds changing of the
-// accounts.
-func (c *client) limitLogin(opts *Options) {
+// setLoginAlarm starts the login timeout, or stops it if the client is admitted. The caller blocks reloads,
+// or runs within one.
+func (c *client) setLoginAlarm(opts *Options) {
 	timeout := opts.AuthTimeout
 	if c.web != nil {
 		timeout = opts.WebSocket.AuthTimeout
@@ -57,10 +48,10 @@ func (c *client) limitLogin(opts *Options) {
 	if !c.admitted {
 		end = time.Now().Add(timeout)
 	}
-	c.server.engine.Alarms.Set(&c.login, end)
+	c.server.engine.Alarms.Set(&c.loginAlarm, end)
 }
 
-// authenticator returns who decides about the client by those options, nil if it is let in.
+// authenticator returns the authenticator of the client's port, or nil if the port admits all clients.
 func (c *client) authenticator(o *Options) Authenticator {
 	if c.web != nil && o.WebSocket.Authenticator != nil {
 		return o.WebSocket.Authenticator
@@ -68,7 +59,7 @@ func (c *client) authenticator(o *Options) Authenticator {
 	return o.Authenticator
 }
 
-// tlsOptions returns how the client is encrypted by those options, nil if it is not.
+// tlsOptions returns the TLS options of the client's port, or nil.
 func (c *client) tlsOptions(o *Options) *transport.TLSOptions {
 	if c.web != nil {
 		return o.WebSocket.TLS
@@ -76,15 +67,16 @@ func (c *client) tlsOptions(o *Options) *transport.TLSOptions {
 	return o.TLS
 }
 
-// connectionType returns what [auth.User] calls the way by which the client has come.
+// connectionType returns the client's connection type as [auth.User] names it.
 func (c *client) connectionType() string {
 	if c.web != nil {
-		return tokenWebSocket
+		return webSocketConnection
 	}
 	return auth.StandardConnection
 }
 
-// logIn has the client become who its credentials say it is.
+// logIn checks the client's credentials and applies its identity. It starts over if a reload comes in
+// between.
 func (c *client) logIn() error {
 	for done := false; !done; {
 		opts := c.server.options()
@@ -92,20 +84,20 @@ func (c *client) logIn() error {
 		if err != nil {
 			return err
 		}
-		if done, err = c.becomeBy(opts, id); err != nil {
+		if done, err = c.applyIdentity(opts, id); err != nil {
 			return err
 		}
 	}
 	if !c.server.clients.confirm(c) {
 		return tooManyClients
 	}
-	c.server.engine.Alarms.Cancel(&c.login)
+	c.server.engine.Alarms.Cancel(&c.loginAlarm)
 	return nil
 }
 
-// becomeBy has the client be who it is by those options, nil if it is nobody. It reports whether they still
-// hold, or it has to log in again.
-func (c *client) becomeBy(opts *Options, id *auth.Identity) (done bool, err error) {
+// applyIdentity gives the client the identity that opts produced, which is nil without authentication. If a
+// reload has replaced opts, it does nothing and reports false.
+func (c *client) applyIdentity(opts *Options, id *auth.Identity) (done bool, err error) {
 	c.server.broker.BlockReload()
 	defer c.server.broker.UnblockReload()
 	switch {
@@ -113,16 +105,17 @@ func (c *client) becomeBy(opts *Options, id *auth.Identity) (done bool, err erro
 		return false, nil
 	case id != nil:
 		err = c.Login(id)
-	case c.presumed:
-		c.presume(opts)
+	case c.provisional:
+		c.logInAnonymously(opts)
 	}
 	if err == nil {
-		c.admitted, c.presumed = true, false
+		c.admitted, c.provisional = true, false
 	}
 	return true, err
 }
 
-// identify returns who the client is by its credentials, nil if everybody is let in, or how it ends.
+// identify returns the identity for the client's credentials, or nil without authentication. An error ends
+// the client.
 func (c *client) identify(opts *Options) (id *auth.Identity, err error) {
 	credentials := c.credentials()
 	if a := c.authenticator(opts); a != nil {
@@ -130,14 +123,14 @@ func (c *client) identify(opts *Options) (id *auth.Identity, err error) {
 			return nil, err
 		}
 	}
-	c.unproven.Store(nil)
+	c.unchecked.Store(nil)
 	if !id.Proven() && !credentials.Empty() {
-		c.unproven.Store(&credentials)
+		c.unchecked.Store(&credentials)
 	}
 	return id, nil
 }
 
-// credentials returns what the client has presented.
+// credentials collects the client's credentials from CONNECT, TLS and cookies.
 func (c *client) credentials() auth.Credentials {
 	o := &c.options
 	credentials := auth.Credentials{
@@ -152,13 +145,13 @@ func (c *client) credentials() auth.Credentials {
 		ConnectionType: c.connectionType(),
 	}
 	if c.web != nil {
-		c.web.complete(&credentials)
+		c.web.addCookies(&credentials)
 	}
 	return credentials
 }
 
-// authenticate returns who the credentials belong to, or how the connection ends. Its address pays for
-// what is refused.
+// authenticate checks the credentials within the limits of the client's address. A failure counts against
+// that address.
 func (c *client) authenticate(a Authenticator, credentials auth.Credentials) (*auth.Identity, error) {
 	attempt := c.server.options().LoginLimiter.Attempt(c.IP(), credentials)
 	credentials.Suspect = attempt.IsSuspect

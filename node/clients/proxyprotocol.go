@@ -13,47 +13,47 @@ import (
 	"shoal/node/transport"
 )
 
-// The PROXY protocol: what a proxy sends ahead of the bytes of a client, to tell where these come from. The
-// first version is a line of text, the second one is binary. See
+// With the PROXY protocol, a proxy sends a header with the client's address before the client's bytes.
+// Version 1 is a line of text and version 2 is binary. See
 // https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt.
 
 const (
-	// proxyTime bounds how long a proxy may take for that, as in nats-server.
-	proxyTime = 5 * time.Second
+	// proxyTimeout limits the wait for the header, as in nats-server.
+	proxyTimeout = 5 * time.Second
 
-	proxyLineBegin = "PROXY "
-	maxProxyLine   = 107 // with its end
-	proxySignature = "\r\n\r\n\x00\r\nQUIT\n"
-	proxyHeadSize  = len(proxySignature) + 4
+	proxyLinePrefix = "PROXY "
+	maxProxyLine    = 107 // including CRLF
+	proxySignature  = "\r\n\r\n\x00\r\nQUIT\n"
+	proxyHeadSize   = len(proxySignature) + 4
 )
 
 var (
-	// errIncomplete says that more has to come before it is clear what a connection begins with.
-	errIncomplete = errors.New("the header of the PROXY protocol is incomplete")
-	// errDirect says that a connection does not begin with such a header.
-	errDirect = errors.New("there is no header of the PROXY protocol")
+	// errIncomplete means that the parser needs more bytes.
+	errIncomplete = errors.New("the PROXY header is incomplete")
+	// errNoHeader means that the connection does not begin with a PROXY header.
+	errNoHeader = errors.New("there is no PROXY header")
 )
 
-// parseProxy reads the header that b begins with, and returns its length and where the client is. That is
-// not valid if the connection is one of the proxy itself.
+// parseProxy parses the header at the start of b, and returns its length and the client's address. The
+// address is invalid if the header has none, as for the proxy's own connections.
 func parseProxy(b []byte) (size int, from netip.AddrPort, err error) {
 	switch {
-	case begins(b, proxyLineBegin):
-		return parseProxyLine(b)
-	case begins(b, proxySignature):
-		return parseProxyHead(b)
+	case mayStartWith(b, proxyLinePrefix):
+		return parseProxyV1(b)
+	case mayStartWith(b, proxySignature):
+		return parseProxyV2(b)
 	}
-	return 0, from, errDirect
+	return 0, from, errNoHeader
 }
 
-// begins reports whether b begins with the text, as far as it goes.
-func begins(b []byte, text string) bool {
+// mayStartWith reports whether b and text are equal up to the length of the shorter one.
+func mayStartWith(b []byte, text string) bool {
 	n := min(len(b), len(text))
 	return string(b[:n]) == text[:n]
 }
 
-// parseProxyLine reads the first version.
-func parseProxyLine(b []byte) (size int, from netip.AddrPort, err error) {
+// parseProxyV1 parses a text header.
+func parseProxyV1(b []byte) (size int, from netip.AddrPort, err error) {
 	end := bytes.Index(b[:min(len(b), maxProxyLine)], []byte("\r\n"))
 	switch {
 	case end < 0 && len(b) < maxProxyLine:
@@ -62,7 +62,7 @@ func parseProxyLine(b []byte) (size int, from netip.AddrPort, err error) {
 		return 0, from, fmt.Errorf("PROXY line: it is longer than %d bytes", maxProxyLine)
 	}
 	size = end + len("\r\n")
-	fields := strings.Fields(string(b[len(proxyLineBegin):end]))
+	fields := strings.Fields(string(b[len(proxyLinePrefix):end]))
 	if len(fields) > 0 && fields[0] == "UNKNOWN" {
 		return size, from, nil
 	}
@@ -73,17 +73,17 @@ func parseProxyLine(b []byte) (size int, from netip.AddrPort, err error) {
 	var addrs [2]netip.Addr
 	for i := range addrs {
 		if addrs[i], err = netip.ParseAddr(fields[1+i]); err != nil || addrs[i].Zone() != "" || addrs[i].Is4() != (fields[0] == "TCP4") {
-			return 0, from, fmt.Errorf("PROXY line: %q is no address for %s", fields[1+i], fields[0])
+			return 0, from, fmt.Errorf("PROXY line: %q is not an address for %s", fields[1+i], fields[0])
 		}
 		if ports[i], err = strconv.ParseUint(fields[3+i], 10, 16); err != nil {
-			return 0, from, fmt.Errorf("PROXY line: %q is no port", fields[3+i])
+			return 0, from, fmt.Errorf("PROXY line: %q is not a port", fields[3+i])
 		}
 	}
 	return size, netip.AddrPortFrom(addrs[0].Unmap(), uint16(ports[0])), nil
 }
 
-// parseProxyHead reads the second version.
-func parseProxyHead(b []byte) (size int, from netip.AddrPort, err error) {
+// parseProxyV2 parses a binary header.
+func parseProxyV2(b []byte) (size int, from netip.AddrPort, err error) {
 	if len(b) < proxyHeadSize {
 		return 0, from, errIncomplete
 	}
@@ -95,7 +95,7 @@ func parseProxyHead(b []byte) (size int, from netip.AddrPort, err error) {
 	switch {
 	case command != 0x20 && command != 0x21:
 		return 0, from, fmt.Errorf("PROXY header: version and command %#02x, want 0x20 or 0x21", command)
-	case command == 0x20 || family == 0x01: // of the proxy itself, or from somewhere it does not say
+	case command == 0x20 || family == 0x01: // the proxy's own connection, or an unspecified source
 	case family == 0x11:
 		ip = 4
 	case family == 0x21:
@@ -117,10 +117,9 @@ func parseProxyHead(b []byte) (size int, from netip.AddrPort, err error) {
 	return size, from, nil
 }
 
-// readProxyHeader reads what a proxy may send ahead of a new client. Whoever sends something else has come
-// without one.
+// readProxyHeader consumes the PROXY header of a new client. A client without one has connected directly.
 func (c *client) readProxyHeader() error {
-	deadline := time.Now().Add(proxyTime)
+	deadline := time.Now().Add(proxyTimeout)
 	for {
 		size, from, err := parseProxy(c.Unread())
 		switch {
@@ -130,7 +129,7 @@ func (c *client) readProxyHeader() error {
 				c.SetRemoteAddr(from.String())
 			}
 			return nil
-		case err == errDirect:
+		case err == errNoHeader:
 			return nil
 		case err != errIncomplete:
 			return &transport.Ending{Reason: transport.ReasonProtocol, Err: err}
@@ -140,7 +139,7 @@ func (c *client) readProxyHeader() error {
 			return err
 		}
 		if len(c.Unread()) == had {
-			return &transport.Ending{Reason: transport.ReasonProtocol, Err: fmt.Errorf("%w after %v", err, proxyTime)}
+			return &transport.Ending{Reason: transport.ReasonProtocol, Err: fmt.Errorf("%w after %v", err, proxyTimeout)}
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// proxyHead returns a header of the second version.
-func proxyHead(command, family byte, rest string) string {
+// proxyV2 returns a binary header.
+func proxyV2(command, family byte, rest string) string {
 	b := append([]byte(proxySignature), command, family)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(rest)))
 	return string(b) + rest
@@ -27,7 +27,7 @@ const (
 	mapped = "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\xff\xff\xc0\x00\x02\x07"
 )
 
-// proxyHeaders are headers, and the addresses in them or what is wrong.
+// proxyHeaders lists headers with the expected address or error.
 var proxyHeaders = []struct{ name, header, want, err string }{
 	{"IPv4", "PROXY TCP4 192.0.2.7 192.0.2.8 4660 4222\r\n", "192.0.2.7:4660", ""},
 	{"IPv6", "PROXY TCP6 2001:db8::7 2001:db8::8 4660 4222\r\n", "[2001:db8::7]:4660", ""},
@@ -39,25 +39,25 @@ var proxyHeaders = []struct{ name, header, want, err string }{
 	{"nothing in it", "PROXY \r\n", "", "want UNKNOWN, or TCP4 or TCP6"},
 	{"another protocol", "PROXY UDP4 192.0.2.7 192.0.2.8 4660 4222\r\n", "", "want UNKNOWN, or TCP4 or TCP6"},
 	{"too few", "PROXY TCP4 192.0.2.7 192.0.2.8 4660\r\n", "", "want UNKNOWN, or TCP4 or TCP6"},
-	{"IPv6 as IPv4", "PROXY TCP4 2001:db8::7 192.0.2.8 4660 4222\r\n", "", `"2001:db8::7" is no address for TCP4`},
-	{"IPv4 as IPv6", "PROXY TCP6 2001:db8::7 192.0.2.8 4660 4222\r\n", "", `"192.0.2.8" is no address for TCP6`},
-	{"a zone", "PROXY TCP6 fe80::1%eth0 fe80::2 4660 4222\r\n", "", `"fe80::1%eth0" is no address for TCP6`},
-	{"no address", "PROXY TCP4 localhost 192.0.2.8 4660 4222\r\n", "", `"localhost" is no address for TCP4`},
-	{"no port", "PROXY TCP4 192.0.2.7 192.0.2.8 65536 4222\r\n", "", `"65536" is no port`},
-	{"binary, IPv4", proxyHead(0x21, 0x11, proxied4), "192.0.2.7:4660", ""},
-	{"binary, IPv4 with more", proxyHead(0x21, 0x11, proxied4+"\x04\x00\x01x"), "192.0.2.7:4660", ""},
-	{"binary, IPv6", proxyHead(0x21, 0x21, proxied6), "[2001:db8::7]:4660", ""},
-	{"binary, IPv4 in IPv6", proxyHead(0x21, 0x21, mapped+mapped+"\x12\x34\x10\x7e"), "192.0.2.7:4660", ""},
-	{"binary, local", proxyHead(0x20, 0x00, ""), "invalid AddrPort", ""},
-	{"binary, local with addresses", proxyHead(0x20, 0x11, proxied4), "invalid AddrPort", ""},
-	{"binary, unspecified", proxyHead(0x21, 0x01, "xyz"), "invalid AddrPort", ""},
-	{"binary, long", proxyHead(0x21, 0x11, proxied4+strings.Repeat("x", 65000)), "192.0.2.7:4660", ""},
-	{"binary, another version", proxyHead(0x31, 0x11, proxied4), "", "version and command 0x31"},
-	{"binary, another command", proxyHead(0x22, 0x11, proxied4), "", "version and command 0x22"},
-	{"binary, datagrams", proxyHead(0x21, 0x12, proxied4), "", "family and protocol 0x12"},
-	{"binary, Unix", proxyHead(0x21, 0x31, strings.Repeat("x", 216)), "", "family and protocol 0x31"},
-	{"binary, too short", proxyHead(0x21, 0x11, proxied4[1:]), "", "11 bytes are too few"},
-	{"binary, IPv6 too short", proxyHead(0x21, 0x21, proxied4), "", "12 bytes are too few"},
+	{"IPv6 as IPv4", "PROXY TCP4 2001:db8::7 192.0.2.8 4660 4222\r\n", "", `"2001:db8::7" is not an address for TCP4`},
+	{"IPv4 as IPv6", "PROXY TCP6 2001:db8::7 192.0.2.8 4660 4222\r\n", "", `"192.0.2.8" is not an address for TCP6`},
+	{"a zone", "PROXY TCP6 fe80::1%eth0 fe80::2 4660 4222\r\n", "", `"fe80::1%eth0" is not an address for TCP6`},
+	{"no address", "PROXY TCP4 localhost 192.0.2.8 4660 4222\r\n", "", `"localhost" is not an address for TCP4`},
+	{"no port", "PROXY TCP4 192.0.2.7 192.0.2.8 65536 4222\r\n", "", `"65536" is not a port`},
+	{"binary, IPv4", proxyV2(0x21, 0x11, proxied4), "192.0.2.7:4660", ""},
+	{"binary, IPv4 with more", proxyV2(0x21, 0x11, proxied4+"\x04\x00\x01x"), "192.0.2.7:4660", ""},
+	{"binary, IPv6", proxyV2(0x21, 0x21, proxied6), "[2001:db8::7]:4660", ""},
+	{"binary, IPv4 in IPv6", proxyV2(0x21, 0x21, mapped+mapped+"\x12\x34\x10\x7e"), "192.0.2.7:4660", ""},
+	{"binary, local", proxyV2(0x20, 0x00, ""), "invalid AddrPort", ""},
+	{"binary, local with addresses", proxyV2(0x20, 0x11, proxied4), "invalid AddrPort", ""},
+	{"binary, unspecified", proxyV2(0x21, 0x01, "xyz"), "invalid AddrPort", ""},
+	{"binary, long", proxyV2(0x21, 0x11, proxied4+strings.Repeat("x", 65000)), "192.0.2.7:4660", ""},
+	{"binary, another version", proxyV2(0x31, 0x11, proxied4), "", "version and command 0x31"},
+	{"binary, another command", proxyV2(0x22, 0x11, proxied4), "", "version and command 0x22"},
+	{"binary, datagrams", proxyV2(0x21, 0x12, proxied4), "", "family and protocol 0x12"},
+	{"binary, Unix", proxyV2(0x21, 0x31, strings.Repeat("x", 216)), "", "family and protocol 0x31"},
+	{"binary, too short", proxyV2(0x21, 0x11, proxied4[1:]), "", "11 bytes are too few"},
+	{"binary, IPv6 too short", proxyV2(0x21, 0x21, proxied4), "", "12 bytes are too few"},
 }
 
 func TestParseProxy(t *testing.T) {
@@ -82,7 +82,7 @@ func TestParseProxy(t *testing.T) {
 		})
 	}
 	for _, direct := range []string{"CONNECT {}\r\n", "PING\r\n", "\r\nPING\r\n", "PROXX", "\x16\x03\x01"} {
-		if _, _, err := parseProxy([]byte(direct)); err != errDirect {
+		if _, _, err := parseProxy([]byte(direct)); err != errNoHeader {
 			t.Errorf("%q: %v", direct, err)
 		}
 	}
@@ -119,7 +119,7 @@ func TestThroughProxy(t *testing.T) {
 				t.Errorf("%s: the first INFO says %s", tt.name, first.ClientIP)
 			}
 			wrap(t, nc, tt.header).WantEnd("")
-			wiretest.Eventually(t, "it is gone", func() bool { return s.Stats().Connections == 0 })
+			wiretest.Eventually(t, "the client is gone", func() bool { return s.Stats().Connections == 0 })
 			continue
 		}
 		for _, cut := range []int{0, 3, len(tt.header) - 1, len(tt.header)} { // all at once, and in two parts
@@ -133,21 +133,21 @@ func TestThroughProxy(t *testing.T) {
 			}
 			p.Want("PONG\r\n")
 			if line := p.Line(); !strings.Contains(line, fmt.Sprintf(`"client_ip":"%s"`, want.Addr())) {
-				t.Errorf("%s: the client is told %s, want %s", tt.name, line, want)
+				t.Errorf("%s: INFO is %s, want %s", tt.name, line, want)
 			}
 			p.Want("PONG\r\n")
 			c := s.clients.all()[0]
 			if ip, port := c.HostPort(); ip != want.Addr().String() || port != int(want.Port()) {
-				t.Errorf("%s: it is shown with %s and %d, want %s", tt.name, ip, port, want)
+				t.Errorf("%s: got host %s and port %d, want %s", tt.name, ip, port, want)
 			}
 			if addr := c.LogValue().Group()[0].Value.String(); addr != want.String() {
 				t.Errorf("%s: the log says %s, want %s", tt.name, addr, want)
 			}
 			nc.Close()
-			wiretest.Eventually(t, "it is gone", func() bool { return s.Stats().Connections == 0 })
+			wiretest.Eventually(t, "the client is gone", func() bool { return s.Stats().Connections == 0 })
 		}
 	}
-	// Whoever sends none has come without a proxy.
+	// A client without a header has connected directly.
 	p := dial(t, s, wiretest.ConnectQuiet)
 	p.Sync()
 	reload(t, s, func(o *Options) { o.ProxyProtocol = false })
@@ -159,7 +159,7 @@ func TestThroughProxy(t *testing.T) {
 	p.Sync()
 }
 
-// The header comes before TLS, whichever way that begins.
+// TestThroughProxyWithTLS checks that the header precedes the handshake in every TLS mode.
 func TestThroughProxyWithTLS(t *testing.T) {
 	for name, tune := range map[string]func(*transport.TLSOptions){
 		"required":      func(*transport.TLSOptions) {},
@@ -190,7 +190,7 @@ func TestThroughProxyWithTLS(t *testing.T) {
 	}
 }
 
-// A proxy that sends only a part of a header is not waited for for ever, and neither does it hold up the end.
+// TestSilentProxy checks that an incomplete header times out, and does not delay a shutdown.
 func TestSilentProxy(t *testing.T) {
 	s := start(t, Options{ProxyProtocol: true})
 	nc := dialRaw(t, s)
@@ -198,17 +198,17 @@ func TestSilentProxy(t *testing.T) {
 	p := wrap(t, nc, "PROXY TCP4 ")
 	wiretest.Eventually(t, "the client is there", func() bool { return s.clients.count() == 1 })
 	c := s.clients.all()[0]
-	c.Wake() // as if the time were up
+	c.Wake() // simulates the timeout
 	p.WantEnd("")
-	wiretest.Eventually(t, "it is gone", func() bool { return s.Stats().Connections == 0 })
+	wiretest.Eventually(t, "the client is gone", func() bool { return s.Stats().Connections == 0 })
 
 	nc = dialRaw(t, s)
 	readInfo(t, nc)
 	p = wrap(t, nc, "PROXY TCP4 ")
 	began := time.Now()
 	s.Close()
-	if took := time.Since(began); took > proxyTime/2 {
-		t.Errorf("the end took %v", took)
+	if took := time.Since(began); took > proxyTimeout/2 {
+		t.Errorf("the shutdown took %v", took)
 	}
 	p.WantEnd("")
 }

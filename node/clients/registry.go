@@ -11,163 +11,165 @@ import (
 	"shoal/wire"
 )
 
-// clients are the connected clients of a node.
+// registry holds the connected clients and enforces their limit.
 type registry struct {
-	mu        sync.Mutex // guards the rest, and newcomer and loggedIn of each client
+	mu        sync.Mutex // guards the fields below, and ticket and loggedIn of each client
 	max       int
 	byID      map[uint64]*client
-	newcomers throttle.Lobby    // those that have not logged in yet
-	loggedIn  int               // how many have
-	closed    *transport.Ending // why nobody may connect any more
-	held      *transport.Ending // why nobody may connect for the time being
-	empty     chan struct{}     // closed when nobody is connected and nobody may connect any more
+	lobby     throttle.Lobby    // the clients that have not logged in yet
+	loggedIn  int               // the number of clients that have logged in
+	closed    *transport.Ending // if set, the reason to refuse all clients from now on
+	suspended *transport.Ending // if set, the reason to refuse clients for now
+	empty     chan struct{}     // closed when the registry is closed and has no clients
 }
 
-func (t *registry) init(max int) {
-	t.max = max
-	t.byID = make(map[uint64]*client)
-	t.empty = make(chan struct{})
+func (r *registry) init(max int) {
+	r.max = max
+	r.byID = make(map[uint64]*client)
+	r.empty = make(chan struct{})
 }
 
-// add registers a client, for which a goroutine is going to be started, or says why it is refused. When there are
-// too many, or no descriptor is left for another one, one that has not logged in yet gives way, which may be this one.
-func (t *registry) add(c *client) *transport.Ending {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed != nil {
-		return t.closed
+// add registers a client and counts the goroutine of its reader, or returns the reason to refuse it. If the
+// server is full or out of file descriptors, add evicts a client that has not logged in yet, possibly c
+// itself.
+func (r *registry) add(c *client) *transport.Ending {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed != nil {
+		return r.closed
 	}
-	if t.held != nil {
-		return t.held
+	if r.suspended != nil {
+		return r.suspended
 	}
-	c.newcomer = t.newcomers.Add(c.Addr(), func() { c.End(tooManyClients) })
-	room := t.max - t.loggedIn
+	c.ticket = r.lobby.Add(c.Addr(), func() { c.End(tooManyClients) })
+	free := r.max - r.loggedIn
 	if c.server.engine.OutOfFiles() {
-		room = min(room, 0)
+		free = min(free, 0)
 	}
-	switch surplus := t.newcomers.Shed(room); surplus {
+	switch surplus := r.lobby.Shed(free); surplus {
 	case nil:
-	case c.newcomer:
+	case c.ticket:
 		return tooManyClients
 	default:
 		surplus.Evict()
 	}
-	t.byID[c.ID] = c
-	// Under the lock, so that a node that has refused everybody waits for all who came before.
+	r.byID[c.ID] = c
+	// Count under the lock, so that a closing server waits for every client that it has accepted.
 	c.server.engine.Goroutines.Add(1)
 	return nil
 }
 
-// tooManyClients is how clients end that are more than may be.
+// tooManyClients ends clients above the connection limit.
 var tooManyClients = &transport.Ending{Reason: transport.ReasonMaxConnections, Text: wire.TextMaxConnections}
 
-// relocate counts a client at the address that a proxy has told.
-func (t *registry) relocate(c *client) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if c.newcomer.Leave() {
-		c.newcomer = t.newcomers.Add(c.Addr(), c.newcomer.Evict)
+// updateAddr moves a client within the lobby to the address from its PROXY header.
+func (r *registry) updateAddr(c *client) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c.ticket.Leave() {
+		c.ticket = r.lobby.Add(c.Addr(), c.ticket.Evict)
 	}
 }
 
-// confirm has a client that has logged in, or need not, keep its place. It reports false if it has lost that. One that
-// was refused has none to lose, and may yet be heard out.
-func (t *registry) confirm(c *client) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.byID[c.ID] != c {
+// confirm moves an admitted client out of the lobby. It reports false if the client was evicted first. It
+// reports true for an unregistered client, because a stopping server still reads the last messages of refused
+// clients.
+func (r *registry) confirm(c *client) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byID[c.ID] != c {
 		return true
 	}
-	if !c.loggedIn && c.newcomer.Leave() {
+	if !c.loggedIn && c.ticket.Leave() {
 		c.loggedIn = true
-		t.loggedIn++
+		r.loggedIn++
 	}
 	return c.loggedIn
 }
 
-// limit changes how many clients there may be, and ends those that are too many: first some that have not logged
-// in, then the most recent ones.
-func (t *registry) limit(most int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.max = most
-	for c := t.newcomers.Shed(most - t.loggedIn); c != nil; c = t.newcomers.Shed(most - t.loggedIn) {
+// setLimit changes the connection limit and ends the excess clients: first from the lobby, then the newest.
+func (r *registry) setLimit(limit int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.max = limit
+	for c := r.lobby.Shed(limit - r.loggedIn); c != nil; c = r.lobby.Shed(limit - r.loggedIn) {
 		c.Evict()
 	}
-	if t.loggedIn <= most {
+	if r.loggedIn <= limit {
 		return
 	}
-	list := slices.DeleteFunc(t.sorted(), func(c *client) bool { return !c.loggedIn })
-	for _, c := range list[max(0, most):] {
+	list := slices.DeleteFunc(r.sorted(), func(c *client) bool { return !c.loggedIn })
+	for _, c := range list[max(0, limit):] {
 		c.End(tooManyClients)
 	}
 }
 
-// makeRoom ends a client that has not logged in yet, as somebody else needs its descriptor.
-func (t *registry) makeRoom() {
-	if c := t.newcomers.Shed(0); c != nil {
+// evictOne ends a client that has not logged in yet, to free its file descriptor.
+func (r *registry) evictOne() {
+	if c := r.lobby.Shed(0); c != nil {
 		c.Evict()
 	}
 }
 
-// hold lets nobody connect for the time being, or everybody again if e is nil.
-func (t *registry) hold(e *transport.Ending) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.held = e
+// suspend refuses new clients with e, or accepts them again if e is nil.
+func (r *registry) suspend(e *transport.Ending) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.suspended = e
 }
 
-func (t *registry) remove(c *client) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.byID[c.ID] == c {
-		delete(t.byID, c.ID)
+func (r *registry) remove(c *client) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byID[c.ID] == c {
+		delete(r.byID, c.ID)
 		if c.loggedIn {
-			t.loggedIn--
+			r.loggedIn--
 		} else {
-			c.newcomer.Leave()
+			c.ticket.Leave()
 		}
-		if t.closed != nil && len(t.byID) == 0 {
-			close(t.empty)
+		if r.closed != nil && len(r.byID) == 0 {
+			close(r.empty)
 		}
 	}
 }
 
-// get returns the client of that number, or nil.
-func (t *registry) get(id uint64) *client {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.byID[id]
+// get returns the client with that ID, or nil.
+func (r *registry) get(id uint64) *client {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.byID[id]
 }
 
 // count returns how many clients are connected.
-func (t *registry) count() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.byID)
+func (r *registry) count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.byID)
 }
 
 // all returns the clients in the order in which they connected.
-func (t *registry) all() []*client {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.sorted()
+func (r *registry) all() []*client {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.sorted()
 }
 
 // sorted is all for a caller that holds the lock.
-func (t *registry) sorted() []*client {
-	all := slices.Collect(maps.Values(t.byID))
+func (r *registry) sorted() []*client {
+	all := slices.Collect(maps.Values(r.byID))
 	slices.SortFunc(all, func(a, b *client) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
-func (t *registry) refuse(e *transport.Ending) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed == nil {
-		t.closed = e
-		if len(t.byID) == 0 {
-			close(t.empty)
+// close refuses all future clients with e.
+func (r *registry) close(e *transport.Ending) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed == nil {
+		r.closed = e
+		if len(r.byID) == 0 {
+			close(r.empty)
 		}
 	}
 }
@@ -183,8 +185,8 @@ type Stats struct {
 
 // Stats returns the current counts.
 func (s *Server) Stats() Stats {
-	t := &s.clients
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return Stats{len(t.byID), s.totalConnections.Load(), t.loggedIn >= t.max}
+	r := &s.clients
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return Stats{len(r.byID), s.totalConnections.Load(), r.loggedIn >= r.max}
 }

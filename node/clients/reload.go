@@ -20,9 +20,9 @@ func (s *Server) Reload(o Options, broker pubsub.Options) error {
 	if err := cmp.Or(o.Validate(), old.WebSocket.checkReload(o.WebSocket)); err != nil {
 		return err
 	}
-	inherit(o.Authenticator, old.Authenticator)
+	inheritPasswordCache(o.Authenticator, old.Authenticator)
 	if o.WebSocket != nil {
-		inherit(o.WebSocket.Authenticator, old.WebSocket.Authenticator)
+		inheritPasswordCache(o.WebSocket.Authenticator, old.WebSocket.Authenticator)
 	}
 	ended := 0
 	err := s.broker.Reload(broker, func(r *pubsub.Review) {
@@ -37,12 +37,12 @@ func (s *Server) Reload(o Options, broker pubsub.Options) error {
 		return err
 	}
 	if ended > 0 {
-		s.log.Warn("Clients were disconnected, as they would not be let in any more", "number", ended)
+		s.log.Warn("Disconnected clients that the new configuration does not admit", "number", ended)
 	}
-	s.clients.limit(o.MaxConnections)
+	s.clients.setLimit(o.MaxConnections)
 	for _, c := range s.clients.all() {
-		if interval := c.pingInterval(&o); interval < c.pingInterval(old) && c.begun.Load() {
-			s.engine.Alarms.Set(&c.ping, time.Now().Add(interval))
+		if interval := c.pingInterval(&o); interval < c.pingInterval(old) && c.handshakeDone.Load() {
+			s.engine.Alarms.Set(&c.pingAlarm, time.Now().Add(interval))
 		}
 	}
 	if o.Advertise != old.Advertise {
@@ -51,7 +51,7 @@ func (s *Server) Reload(o Options, broker pubsub.Options) error {
 	// Clients learn these options from INFO.
 	if o.Advertise != old.Advertise || o.WebSocket != nil && o.WebSocket.Advertise != old.WebSocket.Advertise ||
 		o.MaxPayload != old.MaxPayload || o.NoAdvertise != old.NoAdvertise {
-		s.urls.publish()
+		s.advertiser.publish()
 	}
 	return nil
 }
@@ -81,8 +81,8 @@ func (o *WebSocketOptions) checkReload(next *WebSocketOptions) error {
 	return nil
 }
 
-// inherit has now know what old has found out of passwords.
-func inherit(now, old Authenticator) {
+// inheritPasswordCache passes the cached password checks of old on to now.
+func inheritPasswordCache(now, old Authenticator) {
 	switch now := now.(type) {
 	case *auth.Users:
 		if old, ok := old.(*auth.Users); ok {
@@ -100,8 +100,8 @@ func (c *client) reauthorize(r *pubsub.Review, opts *Options) bool {
 	switch a := c.authenticator(opts); {
 	case c.EndUnpinned(c.tlsOptions(opts)):
 		return false
-	case c.presumed:
-		c.presumeAgain(opts)
+	case c.provisional:
+		c.renewProvisional(opts)
 		return r.Keep(&c.Client)
 	case a != nil:
 		if id := c.renew(a); id != nil {
@@ -114,10 +114,10 @@ func (c *client) reauthorize(r *pubsub.Review, opts *Options) bool {
 	return false
 }
 
-// renew returns who the client is by another authenticator, nil if it has to go. Nobody has looked at what a client
-// presented that has proved nothing, so that is looked at now, unless a hash would hold everybody up.
+// renew returns the client's identity under a new authenticator, or nil if it is refused. Unchecked
+// credentials are checked now, unless that needs a password hash, which would block all clients.
 func (c *client) renew(now Authenticator) *auth.Identity {
-	id, credentials := c.Identity(), c.unproven.Load()
+	id, credentials := c.Identity(), c.unchecked.Load()
 	if credentials == nil {
 		if renewed := now.Renew(id); renewed != nil || id.Proven() {
 			return renewed
@@ -132,4 +132,13 @@ func (c *client) renew(now Authenticator) *auth.Identity {
 		return nil
 	}
 	return renewed
+}
+
+// renewProvisional repeats logInAnonymously within a reload, and updates the login alarm.
+func (c *client) renewProvisional(opts *Options) {
+	was := c.admitted
+	c.logInAnonymously(opts)
+	if c.handshakeDone.Load() && c.admitted != was {
+		c.setLoginAlarm(opts)
+	}
 }

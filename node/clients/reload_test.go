@@ -10,8 +10,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestReloadBeforeLogin has the node change between the moment at which a client connects and that at which it
-// says who it is.
+// TestReloadBeforeLogin reloads after a client has connected and before it logs in.
 func TestReloadBeforeLogin(t *testing.T) {
 	onlyA := auth.SubjectRules{Allow: []string{"a"}}
 	user := auth.User{Name: "u", Password: "p", Account: "A", Permissions: &auth.Permissions{Publish: onlyA, Subscribe: onlyA}}
@@ -25,18 +24,18 @@ func TestReloadBeforeLogin(t *testing.T) {
 		before, after *auth.Config
 		send, want    string
 	}{
-		{"user, guests no more", guests, closed, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"guest, guests no more", guests, closed, wiretest.ConnectQuiet, authViolation},
-		{"guest without CONNECT, guests no more", guests, closed, "PING\r\n", authViolation},
-		{"silence, guests no more", guests, closed, "", "-ERR 'Authentication Timeout'\r\n"},
-		{"user, from now on", open, closed, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"nobody, from now on", open, closed, wiretest.ConnectQuiet, authViolation},
-		{"user, with guests from now on", open, guests, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
-		{"guest, from now on", closed, guests, wiretest.ConnectQuiet, "PONG\r\n"},
-		{"guest without CONNECT, from now on", closed, guests, "PUB c 0\r\n\r\n", "+OK\r\n+OK\r\nPONG\r\n"},
-		{"user, no more", closed, open, login("u", "p"), "PONG\r\n"},
-		{"nobody, no more", closed, open, wiretest.ConnectQuiet, "PONG\r\n"},
-		{"guest, no more", guests, open, wiretest.ConnectQuiet, "PONG\r\n"},
+		{"user, guests removed", guests, closed, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
+		{"guest, guests removed", guests, closed, wiretest.ConnectQuiet, authViolation},
+		{"guest without CONNECT, guests removed", guests, closed, "PING\r\n", authViolation},
+		{"silence, guests removed", guests, closed, "", "-ERR 'Authentication Timeout'\r\n"},
+		{"user, users added", open, closed, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
+		{"anonymous, users added", open, closed, wiretest.ConnectQuiet, authViolation},
+		{"user, users and guests added", open, guests, login("u", "p"), "-ERR '" + denied + "'\r\nPONG\r\n"},
+		{"guest, guests added", closed, guests, wiretest.ConnectQuiet, "PONG\r\n"},
+		{"guest without CONNECT, guests added", closed, guests, "PUB c 0\r\n\r\n", "+OK\r\n+OK\r\nPONG\r\n"},
+		{"user, users removed", closed, open, login("u", "p"), "PONG\r\n"},
+		{"anonymous, users removed", closed, open, wiretest.ConnectQuiet, "PONG\r\n"},
+		{"guest, users removed", guests, open, wiretest.ConnectQuiet, "PONG\r\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			configure := func(c *auth.Config) (a Authenticator, accounts []string) {
@@ -52,16 +51,16 @@ func TestReloadBeforeLogin(t *testing.T) {
 			}
 			s := start(t, o, accounts...)
 			p := dial(t, s, "")
-			wiretest.Eventually(t, "the client has begun", func() bool {
+			wiretest.Eventually(t, "the handshake is done", func() bool {
 				all := s.clients.all()
-				return len(all) == 1 && all[0].begun.Load()
+				return len(all) == 1 && all[0].handshakeDone.Load()
 			})
 			c := s.clients.all()[0]
 			a, accounts = configure(tt.after)
 			reload(t, s, func(o *Options) { o.Authenticator = a }, accounts...)
-			limited := s.engine.Alarms.IsSet(&c.login)
+			limited := s.engine.Alarms.IsSet(&c.loginAlarm)
 			if want := tt.after == closed; limited != want && tt.send != "" {
-				t.Errorf("that the client has to log in in time is %t", limited)
+				t.Errorf("login alarm set: %t", limited)
 			}
 			p.Send(tt.send)
 			if !strings.Contains(tt.want, "PONG") {
@@ -74,11 +73,11 @@ func TestReloadBeforeLogin(t *testing.T) {
 	}
 }
 
-// A client that is there when options change is afterwards who it would be if it came now. Only one that has logged in,
-// and would work in another account, has to go.
+// TestReloadEqualsLogin checks that a reload gives each client the identity that a new login would give it.
+// The exception is a client with proven credentials whose account changes: it is disconnected.
 func TestReloadEqualsLogin(t *testing.T) {
 	known := []auth.User{{Name: "a", Password: "p"}, {Name: "b", Password: "p"}, {Name: "elsewhere", Password: "p", Account: "A"}}
-	few := mustUsers(t, auth.Config{Users: []auth.User{{Name: "sys", Password: "s", Account: pubsub.SystemAccount}}})
+	sys := mustUsers(t, auth.Config{Users: []auth.User{{Name: "sys", Password: "s", Account: pubsub.SystemAccount}}})
 	settings := []struct {
 		name string
 		Authenticator
@@ -90,9 +89,9 @@ func TestReloadEqualsLogin(t *testing.T) {
 		{"elsewhere by default", withNoAuthUser(t, "elsewhere", known...)},
 		{"another password", withNoAuthUser(t, "a", known[0], auth.User{Name: "b", Password: "q"})},
 		{"a token", mustUsers(t, auth.Config{Token: "t"})},
-		{"everybody, and sys", auth.NewOverlay(few, nil)},
-		{"users, and sys", auth.NewOverlay(few, mustUsers(t, auth.Config{Users: known}))},
-		{"a by default, and sys", auth.NewOverlay(few, withNoAuthUser(t, "a", known...))},
+		{"everybody, and sys", auth.NewOverlay(sys, nil)},
+		{"users, and sys", auth.NewOverlay(sys, mustUsers(t, auth.Config{Users: known}))},
+		{"a by default, and sys", auth.NewOverlay(sys, withNoAuthUser(t, "a", known...))},
 	}
 	var logins []string
 	for _, credentials := range []string{"", `,"user":"a","pass":"p"`, `,"user":"b","pass":"p"`, `,"user":"b","pass":"q"`, `,"user":"elsewhere","pass":"p"`,
@@ -100,8 +99,8 @@ func TestReloadEqualsLogin(t *testing.T) {
 		logins = append(logins, `CONNECT {"verbose":false`+credentials+"}\r\n")
 	}
 	logins = append(logins, "") // without CONNECT
-	// who returns who a new client is, and in which account, or false if it is refused.
-	who := func(s *Server, login string) (c *client, is [2]string, ok bool) {
+	// connect returns a new client with its user and account, or false if it is refused.
+	connect := func(s *Server, login string) (c *client, is [2]string, ok bool) {
 		p := dial(t, s, login+"PING\r\n")
 		if p.Line() != "PONG" {
 			return nil, is, false
@@ -115,7 +114,7 @@ func TestReloadEqualsLogin(t *testing.T) {
 			s := start(t, Options{Authenticator: before.Authenticator}, "A")
 			clients, proven := make([]*client, len(logins)), make([]bool, len(logins))
 			for i, login := range logins {
-				if clients[i], _, _ = who(s, login); clients[i] != nil {
+				if clients[i], _, _ = connect(s, login); clients[i] != nil {
 					proven[i] = clients[i].Identity().Proven()
 				}
 			}
@@ -124,7 +123,7 @@ func TestReloadEqualsLogin(t *testing.T) {
 				if c == nil {
 					continue
 				}
-				_, want, stays := who(s, logins[i])
+				_, want, stays := connect(s, logins[i])
 				stays = stays && (!proven[i] || want[1] == c.Account())
 				if gone := c.Ending() != nil; gone == stays {
 					t.Errorf("from %q to %q: %q has gone: %v", before.name, after.name, logins[i], gone)

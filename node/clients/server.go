@@ -43,15 +43,15 @@ type Server struct {
 	webPort     *webPort                // nil without WebSocket
 	webRequests throttle.Lobby          // connections to webPort that are not clients yet
 	advertised  atomic.Pointer[address] // the client port as INFO shows it
-	urls        urls
+	advertiser  advertiser
 
 	clients          registry
 	closed           closedClients
 	totalConnections atomic.Uint64
 
-	handshakes   throttle.FairRate // limits TLS handshakes
-	refusedLines throttle.PerKey   // limits log lines about refused clients
-	warnings     throttle.Rate     // limits log lines about refused WebSocket requests
+	handshakes     throttle.FairRate // limits TLS handshakes
+	refusalLogRate throttle.PerKey   // limits log lines about refused clients
+	webLogRate     throttle.Rate     // limits log lines about refused WebSocket requests
 }
 
 // The endings of clients when the server stops or drains. Client libraries then try the next server.
@@ -71,7 +71,7 @@ func New(b *pubsub.Broker, h Host, o Options) (*Server, error) {
 	s := &Server{broker: b, engine: b.Engine, host: h, log: o.Logger}
 	s.opts.Store(&o)
 	s.advertised.Store(&address{})
-	s.urls.server, s.urls.wake = s, make(chan struct{}, 1)
+	s.advertiser.server, s.advertiser.wake = s, make(chan struct{}, 1)
 	s.clients.init(o.MaxConnections)
 	return s, nil
 }
@@ -119,8 +119,8 @@ func (s *Server) Addrs() (tcp, web net.Addr) {
 // Serve starts to accept clients, after [Server.Listen], and returns. To stop the server, end ctx and call
 // [Server.Close].
 func (s *Server) Serve(ctx context.Context) error {
-	s.urls.refresh()
-	s.engine.Goroutines.Go(func() { s.urls.run(ctx) })
+	s.advertiser.refresh()
+	s.engine.Goroutines.Go(func() { s.advertiser.run(ctx) })
 	listener, err := s.port.Listen()
 	if err != nil {
 		if ctx.Err() != nil {
@@ -142,11 +142,11 @@ func (s *Server) Stuck(now time.Time) bool { return s.acceptor.Stuck(now) }
 // not advertise its own addresses.
 func (s *Server) SetDraining(on bool) {
 	if on {
-		s.clients.hold(draining)
+		s.clients.suspend(draining)
 	} else {
-		s.clients.hold(nil)
+		s.clients.suspend(nil)
 	}
-	s.urls.setRetired(on)
+	s.advertiser.setWithdrawn(on)
 }
 
 // StopAccepting closes the ports and refuses all new clients. Connected clients stay.
@@ -155,7 +155,7 @@ func (s *Server) StopAccepting() {
 		s.port.Close()
 	}
 	s.webPort.close()
-	s.clients.refuse(shutdown)
+	s.clients.close(shutdown)
 }
 
 // Close stops accepting, ends all clients gracefully, and waits until they have left.
@@ -169,7 +169,7 @@ func (s *Server) Close() {
 
 // Cut ends all clients at once and drops their backlogs. It makes a running [Server.Close] return soon.
 func (s *Server) Cut() {
-	s.clients.refuse(shutdown)
+	s.clients.close(shutdown)
 	var wg sync.WaitGroup
 	for _, c := range s.clients.all() {
 		wg.Go(func() { c.Cut(shutdown) }) // in parallel, because each waits for the socket's reader

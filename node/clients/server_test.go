@@ -12,7 +12,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestAdvertised checks what others are told instead of the address where a node listens.
+// TestAdvertised checks how an advertised address replaces the listening address.
 func TestAdvertised(t *testing.T) {
 	for advertised, want := range map[string]string{
 		"":                 "10.0.0.1:4222",
@@ -28,8 +28,8 @@ func TestAdvertised(t *testing.T) {
 	}
 }
 
-// TestRestLosesNothing rests a reader all the time while its client is talking.
-func TestRestLosesNothing(t *testing.T) {
+// TestParkingLosesNothing parks a reader repeatedly in the middle of operations.
+func TestParkingLosesNothing(t *testing.T) {
 	s := start(t, Options{})
 	p := dial(t, s, wiretest.ConnectQuiet+"SUB echo 1\r\n")
 	p.Sync()
@@ -37,37 +37,37 @@ func TestRestLosesNothing(t *testing.T) {
 	for i := range 300 {
 		half := fmt.Sprintf("PUB echo %d\r\n%d", len(fmt.Sprint(i)), i)
 		p.Send(half[:i%len(half)])
-		rest(c)
+		park(c)
 		p.Send(half[i%len(half):] + "\r\n")
 		p.Want(wiretest.Msg("echo", "1", fmt.Sprint(i)))
 	}
-	rest(c)
+	park(c)
 	s.Close()
 	p.WantEnd("")
 }
 
-// meeting is a connection that cannot be closed unless others are as well.
-type meeting struct {
+// barrierConn is a connection whose Close blocks until all others of its group are closing too.
+type barrierConn struct {
 	net.Conn
 	once sync.Once
 	all  *sync.WaitGroup
 }
 
-func (m *meeting) Close() error {
+func (m *barrierConn) Close() error {
 	m.once.Do(m.all.Done)
 	m.all.Wait()
 	return m.Conn.Close()
 }
 
-// TestCutTogether checks that a client which takes long to close does not hold up the others.
-func TestCutTogether(t *testing.T) {
+// TestCutInParallel checks that a client that is slow to close does not delay the others.
+func TestCutInParallel(t *testing.T) {
 	s := start(t, Options{})
 	var all sync.WaitGroup
 	all.Add(2)
 	for range 2 {
 		ours, theirs := net.Pipe()
 		defer theirs.Close()
-		must(t, s.ServeConn(&meeting{Conn: ours, all: &all}))
+		must(t, s.ServeConn(&barrierConn{Conn: ours, all: &all}))
 	}
 	over := make(chan struct{})
 	go func() {
@@ -77,22 +77,22 @@ func TestCutTogether(t *testing.T) {
 	select {
 	case <-over:
 	case <-time.After(10 * time.Second):
-		t.Fatal("the first one waits for the second one")
+		t.Fatal("the clients are cut one after the other")
 	}
 }
 
-// rest makes the reader of a client give up its cache and its goroutine, as after a long silence.
-func rest(c *client) {
+// park makes a client's reader release its cache and its goroutine, as after a long silence.
+func park(c *client) {
 	c.CheckPing(time.Now().Add(time.Minute), time.Hour, 0) // with these limits it neither pings nor ends the client
 	c.Wake()
 }
 
-// TestLateClient has a client come when the node has begun to stop. It is heard out like others.
+// TestLateClient checks that a stopping server still delivers the messages of a client that it refuses.
 func TestLateClient(t *testing.T) {
 	s := start(t, Options{})
 	sub := dial(t, s, wiretest.ConnectQuiet+"SUB a 1\r\n")
 	sub.Sync()
-	s.clients.hold(&transport.Ending{Reason: transport.ReasonServerShutdown})
+	s.clients.suspend(&transport.Ending{Reason: transport.ReasonServerShutdown})
 	dial(t, s, wiretest.ConnectQuiet+"PUB a 2\r\nhi\r\n")
 	sub.Want(wiretest.Msg("a", "1", "hi"))
 }

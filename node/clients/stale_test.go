@@ -15,23 +15,22 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// slowLog is a handler of a log that waits for the receipt of a message to "slow" to be written.
+// slowLog is a log handler that blocks the reader when it traces a message to "slow".
 type slowLog struct {
 	slog.Handler
-	begun, goOn chan struct{}
+	blocked, resume chan struct{}
 }
 
 func (l slowLog) Handle(ctx context.Context, r slog.Record) error {
 	if strings.HasPrefix(r.Message, "<<- [PUB slow ") {
-		close(l.begun)
-		<-l.goOn
+		close(l.blocked)
+		<-l.resume
 	}
 	return l.Handler.Handle(ctx, r)
 }
 
-// TestASlowReaderIsNoStaleClient has a node be so slow to carry out what a client has sent that it sees the
-// answers to its PINGs late.
-func TestASlowReaderIsNoStaleClient(t *testing.T) {
+// TestSlowReaderIsNotStale blocks the server's reader, so that it sees the client's PONGs late.
+func TestSlowReaderIsNotStale(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprintf("TLS %t", secure), func(t *testing.T) {
 			l := slowLog{slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: pubsub.LevelTrace}), make(chan struct{}), make(chan struct{})}
@@ -51,15 +50,15 @@ func TestASlowReaderIsNoStaleClient(t *testing.T) {
 			p.Sync()
 			c := s.clients.all()[0]
 			p.Send("PUB slow 0\r\n\r\n")
-			<-l.begun
-			for i := range 5 { // as often as the alarm rings while the reader is busy
+			<-l.blocked
+			for i := range 5 { // the alarm rings repeatedly while the reader is blocked
 				c.checkPing(time.Now().Add(time.Duration(i+1) * time.Hour))
 			}
 			for range s.options().MaxPingsOut {
 				p.Want("PING\r\n")
 				p.Send("PONG\r\n")
 			}
-			close(l.goOn)
+			close(l.resume)
 			p.Sync()
 			if got := s.broker.Stats().StaleConnections; got != 0 {
 				t.Errorf("%d clients are stale", got)
@@ -68,9 +67,8 @@ func TestASlowReaderIsNoStaleClient(t *testing.T) {
 	}
 }
 
-// TestAPartOfAMessageShowsLife has a client be in the middle of a message for longer than it may leave PINGs
-// without an answer.
-func TestAPartOfAMessageShowsLife(t *testing.T) {
+// TestPartialMessageIsNotStale sends one message so slowly that the client cannot answer PINGs in time.
+func TestPartialMessageIsNotStale(t *testing.T) {
 	const parts = 6
 	s := start(t, Options{PingInterval: time.Hour})
 	p := dial(t, s, wiretest.ConnectQuiet+"SUB a 1\r\n")
@@ -80,7 +78,7 @@ func TestAPartOfAMessageShowsLife(t *testing.T) {
 	for range parts {
 		before := c.State().LastInput
 		p.Send("x")
-		wiretest.Eventually(t, "it has come", func() bool { return c.State().LastInput != before })
+		wiretest.Eventually(t, "the byte has arrived", func() bool { return c.State().LastInput != before })
 		// No operation has come within the interval, but bytes have.
 		now := time.Now()
 		c.CheckPing(now, now.Sub(time.Unix(0, c.State().LastActive)), s.options().MaxPingsOut)

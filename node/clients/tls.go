@@ -8,21 +8,21 @@ import (
 	"shoal/wire"
 )
 
-// agree finds out, and carries out, which encryption a new client wants, and sends INFO at the right
-// moment of that.
-func (c *client) agree(t *transport.TLSOptions) error {
-	c.secureFirst = t.HandshakeFirst
-	if c.secureFirst && t.HandshakeDelay > 0 {
-		if err := c.await(t.HandshakeDelay); err != nil {
+// negotiateTLS detects whether a new client uses TLS, and runs the handshake. With HandshakeFirst it also
+// sends INFO.
+func (c *client) negotiateTLS(t *transport.TLSOptions) error {
+	c.tlsFirst = t.HandshakeFirst
+	if c.tlsFirst && t.HandshakeDelay > 0 {
+		if err := c.awaitInput(t.HandshakeDelay); err != nil {
 			return err
 		}
-		c.secureFirst = len(c.Unread()) > 0
-		if !c.secureFirst {
+		c.tlsFirst = len(c.Unread()) > 0
+		if !c.tlsFirst {
 			c.sendInfo()
 		}
 	}
-	if !c.secureFirst && t.AllowPlain {
-		if err := c.await(t.HandshakeTimeout()); err != nil {
+	if !c.tlsFirst && t.AllowPlain {
+		if err := c.awaitInput(t.HandshakeTimeout()); err != nil {
 			return err
 		}
 		if !transport.StartsTLS(c.Unread()) {
@@ -41,14 +41,14 @@ func (c *client) agree(t *transport.TLSOptions) error {
 	if err := c.StartTLS(t, t.Config(), tls.Server); err != nil {
 		return err
 	}
-	if c.secureFirst {
+	if c.tlsFirst {
 		c.sendInfo()
 	}
 	return nil
 }
 
-// await waits until something has been received, but no longer than d.
-func (c *client) await(d time.Duration) error {
+// awaitInput waits up to d for unread bytes.
+func (c *client) awaitInput(d time.Duration) error {
 	if len(c.Unread()) > 0 {
 		return nil
 	}

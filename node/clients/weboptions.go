@@ -12,48 +12,48 @@ import (
 	"shoal/node/transport"
 )
 
-// WebSocketOptions have the node serve clients over WebSocket, on a port of its own. The zero value of
-// every field but Port, and TLS or NoTLS, is its default.
+// WebSocketOptions configure the port for WebSocket clients. Port is required, and so is TLS or NoTLS.
+// Package node fills in the defaults named below; [New] requires the three durations.
 type WebSocketOptions struct {
 	// Host is the address that clients connect to; it defaults to [Options.Host].
 	Host string
 	// Port is 1 to 65535. [transport.RandomPort] picks a free one.
 	Port int
-	// Advertise is the host:port or host that WebSocket clients are told instead of Host and Port.
+	// Advertise, if set, is the host:port or host that INFO advertises instead of Host and Port.
 	Advertise string
 
-	// TLS encrypts the connections. Only its Config and PinnedCerts count: the handshake comes first in any
-	// case, and HandshakeTimeout bounds it.
+	// TLS encrypts the connections. Only its Config and PinnedCerts apply: the handshake always comes first,
+	// and HandshakeTimeout limits it.
 	TLS *transport.TLSOptions
-	// NoTLS serves clients in clear if there is no TLS, as behind a proxy that encrypts.
+	// NoTLS allows a port without TLS, for example behind a proxy that encrypts.
 	NoTLS bool
 
-	// SameOrigin refuses pages of browsers that come from elsewhere than this host and port.
+	// SameOrigin refuses web pages that were not loaded from this host and port.
 	SameOrigin bool
-	// AllowedOrigins are the only origins of pages, such as https://example.com, that may connect; nil are
-	// all. Programs that are no browsers name no origin, and are not bound by either.
+	// AllowedOrigins, if set, lists the origins of the pages that may connect, such as https://example.com.
+	// Programs other than browsers send no origin, so neither option restricts them.
 	AllowedOrigins []string
 
 	// Compression offers clients permessage-deflate.
 	Compression bool
-	// HandshakeTimeout bounds how long a connection may take to come about, with TLS and the HTTP request.
+	// HandshakeTimeout limits the TLS handshake and the HTTP request; it defaults to 5 s.
 	HandshakeTimeout time.Duration
-	// Headers are added to the answer that opens the connection.
+	// Headers are added to the HTTP response that opens the connection.
 	Headers map[string]string
 
-	// UserCookie, PassCookie and TokenCookie are the names of cookies whose values count as user, password
-	// and token if CONNECT leaves these out.
+	// UserCookie, PassCookie and TokenCookie name the cookies that supply the user, password and token if
+	// CONNECT omits them.
 	UserCookie, PassCookie, TokenCookie string
 
-	// Authenticator decides which WebSocket clients may connect, if not [Options.Authenticator] does.
+	// Authenticator, if set, replaces [Options.Authenticator] on this port.
 	Authenticator Authenticator
-	// AuthTimeout is the time such a client has for a valid CONNECT; 0 is that of others.
+	// AuthTimeout is the time that a client has to log in; it defaults to [Options.AuthTimeout].
 	AuthTimeout time.Duration
-	// PingInterval is the time between two PINGs to such a client that is silent; 0 is that for others.
+	// PingInterval is the time between two PINGs to a silent client; it defaults to [Options.PingInterval].
 	PingInterval time.Duration
 }
 
-// validate returns what no node could run with. o has its defaults.
+// validate reports the first invalid option. o may be nil.
 func (o *WebSocketOptions) validate() error {
 	if o == nil {
 		return nil
@@ -85,15 +85,15 @@ func (o *WebSocketOptions) validate() error {
 		}
 	}
 	for name, value := range o.Headers {
-		if err := validResponseHeader(name, value); err != nil {
+		if err := checkResponseHeader(name, value); err != nil {
 			return fmt.Errorf("headers: %w", err)
 		}
 	}
 	return nil
 }
 
-// validResponseHeader returns why a header cannot be part of the answer that opens a connection.
-func validResponseHeader(name, value string) error {
+// checkResponseHeader returns an error if the upgrade response cannot have this header.
+func checkResponseHeader(name, value string) error {
 	switch lower := strings.ToLower(name); {
 	case name == "" || strings.ContainsFunc(name, notInHeaderName):
 		return fmt.Errorf("%q is not the name of a header", name)

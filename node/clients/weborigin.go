@@ -10,22 +10,22 @@ import (
 	"strings"
 )
 
-// origin is where a page of a browser comes from.
+// origin is the origin of a web page.
 type origin struct{ scheme, host, port string }
 
-// parseOrigin reads what a browser says of a page, such as https://example.com:8443.
+// parseOrigin parses the value of an Origin header, such as https://example.com:8443.
 func parseOrigin(s string) (origin, error) {
 	u, err := url.Parse(s)
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 		return origin{}, fmt.Errorf("%q is not an origin, write it like https://example.com", s)
 	case u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return origin{}, fmt.Errorf("%q is more than an origin, leave out all but scheme, host and port", s)
+		return origin{}, fmt.Errorf("%q is more than an origin, give only the scheme, host and port", s)
 	}
 	return originOf(u.Scheme, u.Host), nil
 }
 
-// originOf returns the origin of what a host serves, whose port may be left out.
+// originOf returns a normalized origin. hostport may omit the scheme's default port.
 func originOf(scheme, hostport string) origin {
 	host, port, err := net.SplitHostPort(hostport)
 	if err != nil {
@@ -37,8 +37,8 @@ func originOf(scheme, hostport string) origin {
 	return origin{scheme, strings.ToLower(host), port}
 }
 
-// checkOrigin returns why the page that a request comes from may not connect. Programs that are no
-// browsers have no page, and could claim any.
+// checkOrigin returns an error if the request's origin is not allowed. A request without an origin passes: it
+// is not from a browser, and could claim any origin.
 func (o *WebSocketOptions) checkOrigin(r *http.Request) error {
 	claimed := r.Header.Get("Origin")
 	if claimed == "" || !o.SameOrigin && len(o.AllowedOrigins) == 0 {

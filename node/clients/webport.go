@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// maxWebHeader is the size of the HTTP request by which a connection begins. Cookies take most of it.
+	// maxWebHeader limits the size of the upgrade request. Cookies take most of it.
 	maxWebHeader = 32 << 10
 	// maxWarnings is the number of refused requests that are logged in a second.
 	maxWarnings = 50
-	// tokenWebSocket is what [auth.User] calls a WebSocket connection.
-	tokenWebSocket = "WEBSOCKET"
+	// webSocketConnection is the connection type of WebSocket clients in [auth.User].
+	webSocketConnection = "WEBSOCKET"
 )
 
 // webPort is the port for WebSocket clients.
@@ -33,28 +33,28 @@ type webPort struct {
 	server *Server
 	port   *transport.Port
 	http   *http.Server
-	// requests has the [*newcomer] of each [net.Conn] that is not that of a client yet.
+	// requests maps each [net.Conn] that is not upgraded yet to its [*throttle.Ticket].
 	requests sync.Map
 }
 
-// webRequest is what a WebSocket client has said in the request by which it has come.
+// webRequest holds the data from a client's upgrade request.
 type webRequest struct {
 	user, password, token string // from cookies
-	// forwarded is the address that a proxy says it has the request from, with a slash. Anybody can say
-	// that, so the log shows it beside the address of the connection, and nothing is decided by it.
+	// forwarded is the address in X-Forwarded-For, followed by a slash. Any client can forge it, so it only
+	// appears in the log, beside the real address.
 	forwarded string
 }
 
-// WebSocketListenError says that the port for WebSocket clients could not be opened.
+// WebSocketListenError reports that the WebSocket port could not be opened.
 type WebSocketListenError struct{ Err error }
 
 // Error implements error.
 func (e *WebSocketListenError) Error() string { return "websocket: " + e.Err.Error() }
 
-// Unwrap returns the reason.
+// Unwrap returns the cause.
 func (e *WebSocketListenError) Unwrap() error { return e.Err }
 
-// reserveWebPort takes the port for WebSocket clients, if there is to be one.
+// reserveWebPort binds the WebSocket port. It returns nil if none is configured.
 func (s *Server) reserveWebPort(ctx context.Context) (*webPort, error) {
 	o := s.options().WebSocket
 	if o == nil {
@@ -67,23 +67,23 @@ func (s *Server) reserveWebPort(ctx context.Context) (*webPort, error) {
 	p := &webPort{server: s, port: port}
 	p.http = &http.Server{
 		Handler:        http.HandlerFunc(p.upgrade),
-		ReadTimeout:    o.HandshakeTimeout, // for the handshake of TLS as well
+		ReadTimeout:    o.HandshakeTimeout, // also limits the TLS handshake
 		WriteTimeout:   o.HandshakeTimeout,
 		MaxHeaderBytes: maxWebHeader,
-		ConnState:      p.count,
+		ConnState:      p.trackConn,
 		ErrorLog:       slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 	p.http.SetKeepAlivesEnabled(false)
 	return p, nil
 }
 
-// advertised returns where clients are told that the port is.
+// advertised returns the port's address as INFO shows it.
 func (p *webPort) advertised() address {
 	o := p.server.options().WebSocket
 	return address{o.Host, p.port.Addr.Port}.advertisedAs(o.Advertise)
 }
 
-// listen lets clients connect, and serves them until the port is closed.
+// listen starts the HTTP server, which runs until the port is closed.
 func (p *webPort) listen(running context.Context) error {
 	s := p.server
 	listener, err := p.port.Listen()
@@ -116,45 +116,45 @@ func (p *webPort) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 	return config, nil
 }
 
-// count has the node wait for the goroutines of HTTP connections. Of those that become WebSocket
-// connections upgrade says when they end.
-func (p *webPort) count(nc net.Conn, s http.ConnState) {
+// trackConn counts the goroutine of each HTTP connection in the engine. For a hijacked connection, upgrade
+// ends the count.
+func (p *webPort) trackConn(nc net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:
 		p.server.engine.Goroutines.Add(1)
-		p.expect(nc)
+		p.addRequest(nc)
 	case http.StateHijacked:
-		p.leave(nc)
+		p.removeRequest(nc)
 	case http.StateClosed:
-		p.leave(nc)
+		p.removeRequest(nc)
 		p.server.engine.Goroutines.Done()
 	}
 }
 
-// expect gives a place to a connection that may become that of a client. If there are more than there can be clients, one
-// gives way. A few are let in even if there can be none, so that they learn why.
-func (p *webPort) expect(nc net.Conn) {
+// addRequest registers a new connection. It evicts one if there are more requests than free client slots.
+// Even a full server allows a few, so that the clients learn why they are refused.
+func (p *webPort) addRequest(nc net.Conn) {
 	s := p.server
 	addr, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
 	p.requests.Store(nc, s.webRequests.Add(addr.Addr(), func() { nc.Close() }))
-	room := max(s.options().MaxConnections-s.clients.count(), s.options().MinWebRequests)
+	free := max(s.options().MaxConnections-s.clients.count(), s.options().MinWebRequests)
 	if s.engine.OutOfFiles() {
-		room = 1
+		free = 1
 	}
-	if surplus := s.webRequests.Shed(room); surplus != nil {
+	if surplus := s.webRequests.Shed(free); surplus != nil {
 		surplus.Evict()
 	}
 }
 
-// leave is called when a connection has become that of a client, or has ended.
-func (p *webPort) leave(nc net.Conn) {
+// removeRequest unregisters a connection that was upgraded or closed.
+func (p *webPort) removeRequest(nc net.Conn) {
 	if c, ok := p.requests.LoadAndDelete(nc); ok {
 		c.(*throttle.Ticket).Leave()
 	}
 }
 
-// close closes the port, and connections that have not become those of clients yet. It may be called more
-// than once, and for a port that there is not.
+// close closes the port and all connections that are not upgraded yet. It may be called repeatedly, and on
+// nil.
 func (p *webPort) close() {
 	if p != nil {
 		p.http.Close()
@@ -162,7 +162,7 @@ func (p *webPort) close() {
 	}
 }
 
-// upgrade makes an HTTP request the connection of a client.
+// upgrade turns an HTTP request into a client connection.
 func (p *webPort) upgrade(w http.ResponseWriter, r *http.Request) {
 	o := p.server.options().WebSocket
 	if path := r.URL.Path; strings.HasSuffix(path, "/leafnode") || strings.HasSuffix(path, "/mqtt") {
@@ -178,33 +178,33 @@ func (p *webPort) upgrade(w http.ResponseWriter, r *http.Request) {
 	}
 	nc, hijacked, err := transport.AcceptWebSocket(w, r, o.Compression)
 	if hijacked {
-		defer p.server.engine.Goroutines.Done() // see count
+		defer p.server.engine.Goroutines.Done() // see trackConn
 	}
 	if err != nil {
-		p.log(r, slog.LevelDebug, err)
+		p.logRefusal(r, slog.LevelDebug, err)
 		return
 	}
 	p.serve(nc, r, o)
 }
 
-// refuse answers a request that does not become a connection.
-func (p *webPort) refuse(w http.ResponseWriter, r *http.Request, status int, why error) {
-	p.log(r, slog.LevelWarn, why)
+// refuse answers a request with an HTTP error.
+func (p *webPort) refuse(w http.ResponseWriter, r *http.Request, status int, cause error) {
+	p.logRefusal(r, slog.LevelWarn, cause)
 	http.Error(w, http.StatusText(status), status)
 }
 
-// log logs why a request does not become a connection. Anybody can cause that as often as he likes.
-func (p *webPort) log(r *http.Request, level slog.Level, why error) {
+// logRefusal logs why a request was refused. Warnings are rate limited, because any client can cause them.
+func (p *webPort) logRefusal(r *http.Request, level slog.Level, cause error) {
 	s := p.server
 	if level >= slog.LevelWarn {
-		if ok, _ := s.warnings.Allow(time.Now(), maxWarnings); !ok {
+		if ok, _ := s.webLogRate.Allow(time.Now(), maxWarnings); !ok {
 			return
 		}
 	}
-	s.log.Log(r.Context(), level, "WebSocket request refused", "addr", r.RemoteAddr, "error", why)
+	s.log.Log(r.Context(), level, "WebSocket request refused", "addr", r.RemoteAddr, "error", cause)
 }
 
-// serve begins to serve a client, which has come by r.
+// serve greets the client on an upgraded connection.
 func (p *webPort) serve(nc net.Conn, r *http.Request, o *WebSocketOptions) {
 	cookie := func(name string) string {
 		if name == "" {
@@ -227,8 +227,8 @@ func (p *webPort) serve(nc net.Conn, r *http.Request, o *WebSocketOptions) {
 	p.server.greet(c, nil)
 }
 
-// complete adds to credentials what CONNECT has left out.
-func (w *webRequest) complete(c *auth.Credentials) {
+// addCookies fills in the credentials that CONNECT has omitted.
+func (w *webRequest) addCookies(c *auth.Credentials) {
 	c.User = cmp.Or(c.User, w.user)
 	c.Password = cmp.Or(c.Password, w.password)
 	c.Token = cmp.Or(c.Token, w.token)

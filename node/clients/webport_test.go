@@ -22,7 +22,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestWebSocketForwarded checks where the log says that a client comes from, by the words of a proxy.
+// TestWebSocketForwarded checks that X-Forwarded-For affects only the log.
 func TestWebSocketForwarded(t *testing.T) {
 	s := startWeb(t, Options{}, nil)
 	for header, want := range map[string]string{
@@ -39,20 +39,19 @@ func TestWebSocketForwarded(t *testing.T) {
 			t.Errorf("X-Forwarded-For %q: the log says %v", header, addr)
 		}
 		if ip, _ := c.HostPort(); ip != "127.0.0.1" {
-			t.Errorf("X-Forwarded-For %q: the client is taken to be at %s", header, ip)
+			t.Errorf("X-Forwarded-For %q: the address is %s", header, ip)
 		}
 		p.Conn.Close()
 		wiretest.Eventually(t, "the client is gone", func() bool { return s.clients.count() == 0 })
 	}
 }
 
-// TestWebSocketHeardOut checks that what was sent before a shutdown is not lost, also if its frame is not
-// there yet.
-func TestWebSocketHeardOut(t *testing.T) {
+// TestWebSocketReadsRestAtShutdown checks that a shutdown loses no message whose frame is still arriving.
+func TestWebSocketReadsRestAtShutdown(t *testing.T) {
 	s := startWeb(t, Options{}, nil)
 	sub := dial(t, s, wiretest.ConnectQuiet+"SUB a 1\r\n")
 	sub.Sync()
-	raw := rawWeb(t, s)
+	raw := dialRawWeb(t, s)
 	frame := maskedFrame(0x82, wiretest.ConnectQuiet+"PUB a 1\r\n1\r\n")
 	raw.write(frame)
 	sub.Want(wiretest.Msg("a", "1", "1"))
@@ -60,33 +59,33 @@ func TestWebSocketHeardOut(t *testing.T) {
 	raw.write(frame[:10])
 	c := s.clients.all()[1]
 	go s.Close()
-	wiretest.Eventually(t, "the node ends", func() bool { return c.Ending() != nil })
+	wiretest.Eventually(t, "the shutdown has begun", func() bool { return c.Ending() != nil })
 	raw.write(frame[10:])
 	raw.readUntil("\x88")
 	s.Close()
 	if got := s.broker.Stats().InMsgs; got != 2 {
-		t.Errorf("%d of 2 messages were taken", got)
+		t.Errorf("%d of 2 messages were received", got)
 	}
 }
 
-// TestWebSocketRests wakes a reader in the middle of a frame, which must not lose its place.
-func TestWebSocketRests(t *testing.T) {
+// TestWebSocketParking parks a reader in the middle of a frame. It must resume at the same byte.
+func TestWebSocketParking(t *testing.T) {
 	s := startWeb(t, Options{}, nil)
-	raw := rawWeb(t, s)
+	raw := dialRawWeb(t, s)
 	raw.write(maskedFrame(0x82, wiretest.ConnectQuiet+"SUB a 1\r\nPING\r\n"))
 	raw.readUntil("PONG\r\n")
 	c := s.clients.all()[0]
 	frame := maskedFrame(0x82, "PUB a 5\r\nhello\r\n")
 	for i := range frame {
 		raw.write(frame[i : i+1])
-		rest(c)
+		park(c)
 	}
 	raw.readUntil("hello\r\n")
 }
 
 func TestWebSocketPings(t *testing.T) {
 	s := startWeb(t, Options{}, nil)
-	raw := rawWeb(t, s)
+	raw := dialRawWeb(t, s)
 	raw.write(maskedFrame(0x89, "ho"))
 	raw.readUntil("\x8a\x02ho")
 	frame := maskedFrame(0x02, wiretest.ConnectQuiet+"PI") // a ping between two fragments
@@ -107,9 +106,9 @@ func TestWebSocketTLS(t *testing.T) {
 	peer.Want(wiretest.Msg("a", "1", large))
 	c := s.clients.all()[0]
 	if c.TLS() == nil {
-		t.Error("the node does not know how the connection is encrypted")
+		t.Error("the client has no TLS state")
 	}
-	rest(c) // as TLS must survive it
+	park(c) // TLS must survive this
 	peer.Sync()
 
 	strict := startWeb(t, Options{}, func(o *WebSocketOptions) {
@@ -160,7 +159,7 @@ func TestWebSocketOrigin(t *testing.T) {
 	}
 }
 
-// TestWebSocketRefuses sends requests that do not become connections.
+// TestWebSocketRefuses sends invalid upgrade requests.
 func TestWebSocketRefuses(t *testing.T) {
 	s := startWeb(t, Options{}, func(o *WebSocketOptions) {
 		o.SameOrigin = true
@@ -204,7 +203,7 @@ func TestWebSocketRefuses(t *testing.T) {
 	others.Sync()
 }
 
-// TestWebSocketBadFrames sends what is no WebSocket protocol.
+// TestWebSocketBadFrames sends frames that violate the WebSocket protocol.
 func TestWebSocketBadFrames(t *testing.T) {
 	s := startWeb(t, Options{}, nil)
 	others := dialWeb(t, s, nil, wiretest.ConnectQuiet)
@@ -220,8 +219,8 @@ func TestWebSocketBadFrames(t *testing.T) {
 		"negative length":        append([]byte("\x82\xff"), bytes.Repeat([]byte{0xff}, 12)...),
 	} {
 		t.Run(name, func(t *testing.T) {
-			raw := rawWeb(t, s)
-			raw.readUntil("\r\n") // INFO, which a frame of the library might overtake
+			raw := dialRawWeb(t, s)
+			raw.readUntil("\r\n") // read INFO first, because the close frame could overtake it
 			raw.write(frame)
 			rest, _ := io.ReadAll(raw.r)
 			if len(rest) < 4 || rest[0] != 0x88 || len(rest) != 2+int(rest[1]) || string(rest[2:4]) != "\x03\xea" {
@@ -233,17 +232,17 @@ func TestWebSocketBadFrames(t *testing.T) {
 	others.Sync()
 }
 
-// TestWebSocketSlowMessage sends a message slowly. The client is heard with every part of it.
+// TestWebSocketSlowMessage sends a message in parts. Each part counts as input.
 func TestWebSocketSlowMessage(t *testing.T) {
 	s := startWeb(t, Options{}, nil)
-	p := rawWeb(t, s)
+	p := dialRawWeb(t, s)
 	frame := maskedFrame(0x82, wiretest.ConnectQuiet+"PUB s 50000\r\n"+strings.Repeat("x", 50000)+"\r\n")
 	wiretest.Eventually(t, "the client is known", func() bool { return s.Stats().Connections == 1 })
 	c := s.clients.all()[0]
 	for part := range slices.Chunk(frame, len(frame)/10) {
 		before := c.State().LastInput
 		p.write(part)
-		wiretest.Eventually(t, "the part is heard", func() bool { return c.State().LastInput > before })
+		wiretest.Eventually(t, "the part has arrived", func() bool { return c.State().LastInput > before })
 	}
 	wiretest.Eventually(t, "the message has arrived", func() bool { return s.broker.Stats().InMsgs == 1 })
 }
@@ -257,7 +256,7 @@ func FuzzWebSocket(f *testing.F) {
 	f.Add(append(maskedFrame(0x02, "PI"), maskedFrame(0x80, "NG\r\n")...))
 	f.Add(maskedFrame(0x88, "\x03\xe8"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		raw := rawWeb(t, s)
+		raw := dialRawWeb(t, s)
 		raw.write(b)
 		raw.nc.(*net.TCPConn).CloseWrite()
 		raw.nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
@@ -267,35 +266,35 @@ func FuzzWebSocket(f *testing.F) {
 	})
 }
 
-// rawPeer is a WebSocket client that speaks in bytes.
-type rawPeer struct {
+// rawClient is a WebSocket client that reads and writes raw frames.
+type rawClient struct {
 	t  testing.TB
 	nc net.Conn
 	r  *bufio.Reader
 }
 
-// rawWeb opens a WebSocket connection, with compression if it can be had.
-func rawWeb(t testing.TB, s *Server) *rawPeer {
+// dialRawWeb opens a WebSocket connection and offers compression.
+func dialRawWeb(t testing.TB, s *Server) *rawClient {
 	t.Helper()
 	nc, err := net.Dial("tcp", s.webPort.port.Addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	p := &rawPeer{t, nc, bufio.NewReader(nc)}
+	p := &rawClient{t, nc, bufio.NewReader(nc)}
 	p.write([]byte("GET / HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n" +
 		"Sec-WebSocket-Extensions: permessage-deflate\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"))
 	p.readUntil("\r\n\r\n")
 	return p
 }
 
-func (p *rawPeer) write(b []byte) {
+func (p *rawClient) write(b []byte) {
 	p.nc.SetWriteDeadline(time.Now().Add(wiretest.Timeout))
-	_, _ = p.nc.Write(b) // fails when the node has closed, which readUntil notices
+	_, _ = p.nc.Write(b) // readUntil notices a closed connection
 }
 
-// readUntil reads up to, and with, what is given.
-func (p *rawPeer) readUntil(end string) {
+// readUntil reads up to and including end.
+func (p *rawClient) readUntil(end string) {
 	p.t.Helper()
 	p.nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 	var got []byte
@@ -308,7 +307,7 @@ func (p *rawPeer) readUntil(end string) {
 	}
 }
 
-// maskedFrame returns a frame of a client, whose first byte is given.
+// maskedFrame returns a client frame with the given first byte.
 func maskedFrame(first byte, payload string) []byte {
 	b := []byte{first, 0x80 | 126}
 	b = binary.BigEndian.AppendUint16(b, uint16(len(payload)))
