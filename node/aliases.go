@@ -2,6 +2,7 @@ package node
 
 import (
 	"shoal/node/clients"
+	"shoal/node/mesh"
 	"shoal/node/pubsub"
 	"shoal/node/transport"
 )
@@ -71,3 +72,31 @@ const (
 
 // TallyBounds returns the upper bounds of the buckets of a [Histogram].
 func TallyBounds() []float64 { return pubsub.TallyBounds() }
+
+// The options, descriptions and errors of the cluster.
+type (
+	ClusterOptions     = mesh.ClusterOptions
+	RoutePermissions   = mesh.RoutePermissions
+	RouteInfo          = mesh.RouteInfo
+	PeerInfo           = mesh.PeerInfo
+	Unreached          = mesh.Unreached
+	Pair               = mesh.Pair
+	Drift              = mesh.Drift
+	AskError           = mesh.AskError
+	NoGossipError      = mesh.NoGossipError
+	DuplicateNameError = mesh.DuplicateNameError
+)
+
+// The defaults of [ClusterOptions], and the compression modes of routes.
+const (
+	DefaultClusterPort      = mesh.DefaultClusterPort
+	DefaultReadyTimeout     = mesh.DefaultReadyTimeout
+	DefaultRoutePing        = mesh.DefaultRoutePing
+	CompressionOff          = mesh.CompressionOff
+	CompressionAccept       = mesh.CompressionAccept
+	CompressionAuto         = mesh.CompressionAuto
+	CompressionUncompressed = mesh.CompressionUncompressed
+	CompressionFast         = mesh.CompressionFast
+	CompressionBetter       = mesh.CompressionBetter
+	CompressionBest         = mesh.CompressionBest
+)

@@ -17,7 +17,7 @@ func (n *Node) Alive(ctx context.Context) error {
 	rung := make(chan struct{})
 	n.engine.Alarms.Set(&transport.Alarm{Fire: func(time.Time) time.Time {
 		n.clients.Stats()
-		n.routes.list()
+		n.mesh.Peers()
 		close(rung)
 		return time.Time{}
 	}}, time.Now())
@@ -33,7 +33,7 @@ func (n *Node) Alive(ctx context.Context) error {
 
 // checkAcceptors returns an error if greeting one connection blocks a port.
 func (n *Node) checkAcceptors(now time.Time) error {
-	if n.clients.Stuck(now) || n.routeDoor.Stuck(now) {
+	if n.clients.Stuck(now) || n.mesh.Stuck(now) {
 		return errors.New("a connection is accepted that keeps all others waiting")
 	}
 	return nil

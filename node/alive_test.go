@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"net"
-	"strings"
 	"testing"
 	"time"
 
@@ -37,30 +35,6 @@ func TestAlive(t *testing.T) {
 	}
 	if err := alive(wiretest.Timeout); err != nil {
 		t.Errorf("a node that goes on: %v", err)
-	}
-
-	for _, a := range []*transport.Acceptor{&n.routeDoor} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		nc, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		later := time.Now().Add(time.Hour)
-		wiretest.Eventually(t, "earlier greetings are over", func() bool { return n.checkAcceptors(later) == nil })
-		a.Run(t.Context(), l, n.log, "test", func(accepted net.Conn) {
-			if err := n.checkAcceptors(later); err == nil || !strings.Contains(err.Error(), "keeps all others waiting") {
-				t.Errorf("a node that accepts nobody any more: %v", err)
-			}
-			if err := alive(wiretest.Timeout); err != nil {
-				t.Errorf("a node that is just accepting somebody: %v", err)
-			}
-			accepted.Close()
-			nc.Close()
-			l.Close()
-		})
 	}
 
 	if err := n.Shutdown(t.Context()); err != nil {

@@ -49,9 +49,9 @@ func (h clientHost) Info() wire.ServerInfo {
 }
 
 func (h clientHost) PeerURLs() (tcp, web []string) {
-	for _, r := range h.n.routes.list() {
-		if peer := r.peer(); !r.sendsAway() {
-			tcp, web = append(tcp, peer.ConnectURLs...), append(web, peer.WSConnectURLs...)
+	for _, r := range h.n.mesh.Peers() {
+		if !r.Draining {
+			tcp, web = append(tcp, r.ClientURLs...), append(web, r.WebSocketURLs...)
 		}
 	}
 	return tcp, web
@@ -146,7 +146,7 @@ func (n *Node) Advertise(hostport string) error {
 	if err := n.clients.Advertise(hostport); err != nil {
 		return err
 	}
-	n.routes.announce()
+	n.mesh.Announce()
 	return nil
 }
 

@@ -5,14 +5,14 @@ import "crypto/tls"
 // ClusterName returns the name of the cluster that the node belongs to at this moment. A node without
 // a configured name may take over another one when it meets peers.
 func (n *Node) ClusterName() string {
-	name, _ := n.cluster.get()
+	name, _ := n.mesh.ClusterName()
 	return name
 }
 
 // GivenClusterName is [Node.ClusterName] if somebody has configured that, on this node or another one, and otherwise
 // empty.
 func (n *Node) GivenClusterName() string {
-	if name, fixed := n.cluster.get(); fixed {
+	if name, fixed := n.mesh.ClusterName(); fixed {
 		return name
 	}
 	return ""

@@ -82,8 +82,8 @@ func (n *Node) beginDrain() {
 	n.drain.active.Store(true)
 	n.broker.SetDraining(true)
 	n.clients.SetDraining(true)
-	n.routes.announce()
-	n.members.setState(membership.Draining)
+	n.mesh.Announce()
+	n.mesh.SetState(membership.Draining)
 	ctx, cancel := context.WithCancel(context.Background())
 	n.drain.stop = cancel
 	// The node is open, so whoever ends it has yet to take the lock, and waits for this.
@@ -113,8 +113,8 @@ func (n *Node) Undrain() error {
 	d.active.Store(false)
 	n.broker.SetDraining(false)
 	n.clients.SetDraining(false)
-	n.routes.announce()
-	n.members.setState(membership.Active)
+	n.mesh.Announce()
+	n.mesh.SetState(membership.Active)
 	return nil
 }
 
@@ -138,23 +138,20 @@ func (n *Node) claims() bool {
 func (n *Node) mayDrain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	peers := n.routes.list()
+	peers := n.mesh.Peers()
 	busy := make([]bool, len(peers))
 	var wg sync.WaitGroup
 	others := 0
 	for i, r := range peers {
-		if r.sendsAway() {
+		if r.Draining {
 			busy[i] = true
 			continue
 		}
 		others++
-		if !isShoal(r.peer()) || r.peer().Shoal.Proto < askProto {
-			continue
-		}
 		wg.Go(func() {
 			var claimed claim
 			// Who does not answer is left to gossip, or no maintenance would be possible with a broken server.
-			if n.ask(ctx, r.peer().ID, "claims", nil, &claimed) == nil {
+			if n.mesh.Request(ctx, r.ID, "claims", nil, &claimed) == nil {
 				busy[i] = claimed.Claimed
 			}
 		})
@@ -162,7 +159,7 @@ func (n *Node) mayDrain(ctx context.Context) error {
 	wg.Wait()
 	for i, r := range peers {
 		if busy[i] {
-			return fmt.Errorf("%s drains or leaves already, wait until it is done, or use --force", nameIn(r.peer()))
+			return fmt.Errorf("%s drains or leaves already, wait until it is done, or use --force", r.Name)
 		}
 	}
 	if others == 0 {
@@ -183,12 +180,12 @@ type drainOrder struct {
 
 // DrainMember has the server with that ID drain, as [Node.Drain] does, if there is a route to it.
 func (n *Node) DrainMember(ctx context.Context, id string, force bool) error {
-	return n.ask(ctx, id, "drain", drainOrder{force}, nil)
+	return n.mesh.Request(ctx, id, "drain", drainOrder{force}, nil)
 }
 
 // UndrainMember takes that back.
 func (n *Node) UndrainMember(ctx context.Context, id string) error {
-	return n.ask(ctx, id, "undrain", nil, nil)
+	return n.mesh.Request(ctx, id, "undrain", nil, nil)
 }
 
 // leaveOrder is what is asked of a server that is to leave.
@@ -200,7 +197,7 @@ type leaveOrder struct {
 // how many clients it has.
 func (n *Node) LeaveMember(ctx context.Context, id string, now bool) (connections uint64, err error) {
 	var s MemberStatus
-	err = n.ask(ctx, id, "leave", leaveOrder{now}, &s)
+	err = n.mesh.Request(ctx, id, "leave", leaveOrder{now}, &s)
 	return s.Connections, err
 }
 
@@ -223,38 +220,35 @@ type MemberStatus struct {
 
 // StatusOf asks the server with that ID how it is going.
 func (n *Node) StatusOf(ctx context.Context, id string) (s MemberStatus, err error) {
-	err = n.ask(ctx, id, "status", nil, &s)
+	err = n.mesh.Request(ctx, id, "status", nil, &s)
 	return s, err
 }
 
-// verbs are what the node can be asked.
-func (n *Node) verbs() map[string]verb {
-	return map[string]verb{
-		"status": {answer: func(context.Context, string, json.RawMessage) (any, error) {
-			return MemberStatus{Connections: n.Stats().Connections, Draining: n.Draining(), Settings: n.settings()}, nil
-		}},
-		"claims": {answer: func(context.Context, string, json.RawMessage) (any, error) {
-			return claim{n.claims()}, nil
-		}},
-		"drain": {changes: true, answer: func(ctx context.Context, from string, body json.RawMessage) (any, error) {
-			var order drainOrder
-			if err := json.Unmarshal(body, &order); err != nil {
-				return nil, err
-			}
-			n.log.Info("Asked to drain", "by", from, "force", order.Force)
-			return nil, n.Drain(ctx, order.Force)
-		}},
-		verbFigures: {answer: n.answerRoutes},
-		"leave": {changes: true, answer: func(_ context.Context, from string, body json.RawMessage) (any, error) {
-			var order leaveOrder
-			if err := json.Unmarshal(body, &order); err != nil {
-				return nil, err
-			}
-			return n.orderedToLeave(from, order)
-		}},
-		"undrain": {changes: true, answer: func(_ context.Context, from string, _ json.RawMessage) (any, error) {
-			n.log.Info("Asked to take clients again", "by", from)
-			return nil, n.Undrain()
-		}},
-	}
+// handleRequests registers the commands that other servers may send.
+func (n *Node) handleRequests() {
+	n.mesh.HandleRequest("status", false, func(context.Context, string, json.RawMessage) (any, error) {
+		return MemberStatus{Connections: n.Stats().Connections, Draining: n.Draining(), Settings: n.settings()}, nil
+	})
+	n.mesh.HandleRequest("claims", false, func(context.Context, string, json.RawMessage) (any, error) {
+		return claim{n.claims()}, nil
+	})
+	n.mesh.HandleRequest("drain", true, func(ctx context.Context, from string, body json.RawMessage) (any, error) {
+		var order drainOrder
+		if err := json.Unmarshal(body, &order); err != nil {
+			return nil, err
+		}
+		n.log.Info("Asked to drain", "by", from, "force", order.Force)
+		return nil, n.Drain(ctx, order.Force)
+	})
+	n.mesh.HandleRequest("leave", true, func(_ context.Context, from string, body json.RawMessage) (any, error) {
+		var order leaveOrder
+		if err := json.Unmarshal(body, &order); err != nil {
+			return nil, err
+		}
+		return n.orderedToLeave(from, order)
+	})
+	n.mesh.HandleRequest("undrain", true, func(_ context.Context, from string, _ json.RawMessage) (any, error) {
+		n.log.Info("Asked to take clients again", "by", from)
+		return nil, n.Undrain()
+	})
 }

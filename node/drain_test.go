@@ -152,8 +152,8 @@ func TestDrainAllAtOnce(t *testing.T) {
 		}
 		for _, n := range nodes {
 			wiretest.Eventually(t, "nobody is known to drain", func() bool {
-				for _, r := range n.routes.list() {
-					if r.sendsAway() {
+				for _, r := range n.mesh.Peers() {
+					if r.Draining {
 						return false
 					}
 				}

@@ -30,21 +30,3 @@ func TestDrift(t *testing.T) {
 	}
 	wiretest.Eventually(t, "the difference is gone", func() bool { return len(alike[0].Drift()) == 0 })
 }
-
-func TestDigestsAreShort(t *testing.T) {
-	n, err := New(Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := n.settings()
-	if got := digests(s); len(got) != len(digested)*digestLength || got != digests(n.settings()) {
-		t.Errorf("digests are %q", got)
-	}
-	for section := range s {
-		before := digests(s)
-		s[section]["new"] = "1"
-		if changed := digests(s) != before; changed != (section != driftVersion) {
-			t.Errorf("%s: changed %v", section, changed)
-		}
-	}
-}

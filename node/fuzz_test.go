@@ -3,11 +3,9 @@ package node
 import (
 	"io"
 	"net"
-	"slices"
 	"sync"
 	"testing"
 
-	"shoal/node/pubsub"
 	"shoal/node/transport"
 	"shoal/wire/wiretest"
 )
@@ -50,43 +48,6 @@ func FuzzClient(f *testing.F) {
 	})
 }
 
-// FuzzRoute feeds a node what a peer could send, whole and byte by byte, while a client of the node
-// subscribes, and checks that nothing panics and that nothing is left of the peer in the end.
-func FuzzRoute(f *testing.F) {
-	hello := aRoute("X")
-	for _, seed := range []string{
-		"PONG\r\nRS+ $G a.b\r\nRS+ $G a.b q 3\r\nRMSG $G a.b 2\r\nhi\r\nRS- $G a.b\r\nRS- $G a.b q\r\n",
-		"PONG\r\nRMSG $G a.b + r q1 q2 2\r\nhi\r\nHMSG $G a.b | q2 12 14\r\nNATS/1.0\r\n\r\nhi\r\nLMSG l $G a.b 0 0\r\n\r\n",
-		"RS+ $G a.b\r\nHMSG $G a.b" + tracedTail + "PONG\r\nHMSG $G a.b | q" + tracedTail,
-		"LS+ l $G a.b q 1\r\nPONG\r\nRS+ $G a.b q 1\r\nRMSG $G a.b | q nope 0\r\n\r\n",
-		`INFO {"server_id":"Y","ip":"nats-route://127.0.0.1:9/","cluster":"C"}` + "\r\n" + `INFO {"server_id":"X","ldm":true}` + "\r\n",
-		`INFO {"server_id":"","route_acc_add_reqid":"x","route_account":"A"}` + "\r\nA+ x\r\n-ERR 'x'\r\n",
-	} {
-		f.Add([]byte(hello), []byte(seed))
-	}
-	f.Add([]byte(`CONNECT {"cluster":"C"}`+"\r\n"), []byte(`INFO {"server_id":"X","route_account":"$SYS","shoal":{"proto":1}}`+"\r\nRS+ a\r\nRMSG a 0\r\n\r\n"))
-	n, err := New(Options{Cluster: ClusterOptions{Name: "C", Port: RandomPort, PoolSize: 2}})
-	if err != nil {
-		f.Fatal(err)
-	}
-	n.Attach(deaf{})
-	f.Fuzz(func(t *testing.T, hello, rest []byte) {
-		for _, step := range []int{1 << 20, 1} {
-			c := playClient(n)
-			if !c.feed([]byte(wiretest.ConnectQuiet + "SUB a.b q 1\r\nSUB > 2\r\n")) {
-				t.Fatal("the client was closed")
-			}
-			r, _ := playRoute(n)
-			for _, part := range [][]byte{hello, rest} {
-				for chunk := range slices.Chunk(part, step) {
-					r.feed(chunk)
-				}
-			}
-			closeAll(t, n, r, c)
-		}
-	})
-}
-
 // tape is a connection that the test feeds read by read. It records all that it is sent.
 type tape struct {
 	net.Conn // receives
@@ -99,29 +60,12 @@ type tape struct {
 	once   sync.Once
 }
 
-// play starts the session that open makes on a new tape.
-func play(n *Node, open func(net.Conn) *pubsub.Session) (*tape, *pubsub.Session) {
-	p := newTape()
-	s := open(p)
-	n.engine.Goroutines.Go(func() { s.Serve(nil) })
-	<-p.idle
-	return p, s
-}
-
 func playClient(n *Node) *tape {
 	p := newTape()
 	if n.clients.ServeConn(p) == nil {
 		<-p.idle
 	}
 	return p
-}
-
-func playRoute(n *Node) (*tape, *pubsub.Session) {
-	return play(n, func(nc net.Conn) *pubsub.Session {
-		r := n.newRoute(nc, nil)
-		r.greet()
-		return &r.Session
-	})
 }
 
 func (p *tape) Read(b []byte) (int, error) {

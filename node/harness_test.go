@@ -27,11 +27,11 @@ func startTuned(t testing.TB, opts Options, settings tuning, tune ...func(*Node)
 	opts.Host, opts.Port = cmp.Or(opts.Host, "127.0.0.1"), RandomPort
 	settings.noQueueWatch = true // its pings would disturb tests that expect exact bytes
 	settings.firstPing, settings.loginLimiter = time.Hour, auth.NewLimiter()
+	settings.firstRoutePing, settings.idleRoutePing = time.Hour, time.Hour
 	n, err := newNode(opts, settings)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.firstRoutePing, n.quietRoute = time.Hour, time.Hour // a PING in between would disturb tests on slow machines
 	for _, f := range tune {
 		f(n)
 	}

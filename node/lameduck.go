@@ -27,9 +27,9 @@ func (n *Node) LameDuck(ctx context.Context) error {
 	n.log.Info("Entering lame duck mode, stop accepting new clients")
 	n.clients.StopAccepting()
 	n.broker.SetDraining(true)
-	if n.routeListener != nil {
-		n.withdraw(false)
-		n.members.setState(membership.LameDuck)
+	if n.mesh.Addr() != nil {
+		n.mesh.Withdraw(false)
+		n.mesh.SetState(membership.LameDuck)
 	}
 	n.clients.Withdraw()
 	n.clients.DisconnectAll(ctx, n.options().LameDuckGrace, n.options().LameDuckDuration)

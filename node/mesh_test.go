@@ -1,12 +1,16 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
+	"runtime"
 	"testing"
 	"time"
 
-	"shoal/node/transport"
+	"shoal/membership"
+	"shoal/node/certs"
+	"shoal/node/certs/certtest"
 	"shoal/wire/wiretest"
 )
 
@@ -180,69 +184,111 @@ func TestNewsOfServers(t *testing.T) {
 	p.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 && urls[0] == a.Addr().String() })
 }
 
-// TestBothDial has two nodes dial each other at the same moment, again and again: they end with one
-// route, and keep it.
-func TestBothDial(t *testing.T) {
-	rounds := 200
-	if testing.Short() {
-		rounds = 20
-	}
-	for range rounds {
-		a := startPeer(t, "a", ClusterOptions{}, nil)
-		b := startPeer(t, "b", ClusterOptions{}, nil)
-		a.targets.configure(routeURL(b))
-		b.targets.configure(routeURL(a))
-		a.wakeDialer()
-		b.wakeDialer()
-		nodes := []*Node{a, b}
-		waitForMesh(t, nodes)
-		for _, n := range nodes {
-			wiretest.Eventually(t, "one connection is left", func() bool { return len(n.routes.everyone()) == 1 })
-		}
-		if ra, rb := a.Routes()[0], b.Routes()[0]; ra.Solicited == rb.Solicited {
-			t.Fatalf("both ends solicited: %v", ra.Solicited)
-		}
-		for _, n := range nodes {
-			if err := n.Shutdown(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-}
-
-// TestLostRouteIsMadeAgain cuts routes, also between nodes that have only heard of each other.
-func TestLostRouteIsMadeAgain(t *testing.T) {
-	nodes := startMesh(t, 4)
-	subs := subscribeEverywhere(t, nodes)
-	for i, n := range nodes {
-		routes := n.routes.registered() // one may be lost already, by the node before
-		lost := routes[i%len(routes)]
-		lost.Cut(&transport.Ending{Reason: transport.ReasonRouteRemoved})
-		wiretest.Eventually(t, "the route is lost", func() bool { return n.routes.inSlot(lost.peer().ID, soleSlot) != lost })
+// startMembers runs nodes that find each other by gossip, of which they know the first one.
+func startMembers(t testing.TB, n int) []*Node {
+	t.Helper()
+	var nodes []*Node
+	for i := range n {
+		nodes = append(nodes, startMember(t, fmt.Sprintf("n%d", i), nodes[:min(i, 1)]...))
 	}
 	waitForMesh(t, nodes)
-	wantEverybodyReached(t, nodes, subs)
-	for _, s := range subs {
-		s.Sync()
+	return nodes
+}
+
+func startMember(t testing.TB, name string, seeds ...*Node) *Node {
+	t.Helper()
+	cluster := ClusterOptions{GossipProfile: membership.Local}
+	for _, s := range seeds {
+		cluster.Join = append(cluster.Join, s.ClusterAddr().String())
+	}
+	return startPeer(t, name, cluster, nil)
+}
+
+// waitForMembers waits until all nodes gossip with each other.
+func waitForMembers(t *testing.T, nodes []*Node) {
+	t.Helper()
+	for _, n := range nodes {
+		wiretest.Eventually(t, "all are members", func() bool {
+			alive := 0
+			for _, m := range n.Members() {
+				if m.Liveness == membership.Alive {
+					alive++
+				}
+			}
+			return alive == len(nodes)
+		})
 	}
 }
 
-// TestLeavingNodeIsForgotten checks that nobody looks for a node that has left in good order.
-func TestLeavingNodeIsForgotten(t *testing.T) {
-	nodes := startMesh(t, 3)
-	gone := nodes[2]
-	if err := gone.Shutdown(t.Context()); err != nil {
+func mustURL(t *testing.T, s string) *url.URL {
+	t.Helper()
+	u, err := url.Parse(s)
+	if err != nil {
 		t.Fatal(err)
 	}
-	waitForMesh(t, nodes[:2])
-	for _, n := range nodes[:2] {
-		wiretest.Eventually(t, n.Name()+" has forgotten "+gone.Name(), func() bool {
-			for _, p := range n.Peers() {
-				if p.ID == gone.ID() {
-					return false
-				}
-			}
-			return true
-		})
+	return u
+}
+
+// mutual returns the options of a cluster whose nodes have that certificate.
+func (p *pki) mutual(c certtest.Certificate, tune func(*certs.Files)) *TLSOptions {
+	p.t.Helper()
+	f := certs.Files{CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: p.authority.CAFile}
+	if tune != nil {
+		tune(&f)
+	}
+	s, err := certs.LoadMutual(f)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return NewTLSOptions(s)
+}
+
+func TestDuplicateNameStopsTheNewcomer(t *testing.T) {
+	for _, cluster := range []ClusterOptions{{}, secretCluster()} {
+		cluster.GossipProfile = membership.Local
+		a := startPeer(t, "same", cluster, nil)
+		// Who is older is told by milliseconds.
+		for began := time.Now().UnixMilli(); time.Now().UnixMilli() == began; {
+			runtime.Gosched()
+		}
+		cluster.Host, cluster.Port, cluster.Join = "127.0.0.1", RandomPort, []string{a.ClusterAddr().String()}
+		b, err := New(Options{Host: "127.0.0.1", Port: RandomPort, ServerName: "same", Cluster: cluster})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var duplicate *DuplicateNameError
+		if err := b.Start(t.Context()); !errors.As(err, &duplicate) || duplicate.Other != a.ClusterAddr().String() {
+			t.Errorf("the newcomer: %v", err)
+		}
+		if a.Err() != nil {
+			t.Errorf("the older one: %v", a.Err())
+		}
+	}
+}
+
+// secretCluster is what nodes of a cluster with a password are configured with.
+func secretCluster() ClusterOptions {
+	return ClusterOptions{Name: "C", User: "u", Password: "opensesame"}
+}
+
+func TestStatusOfPeer(t *testing.T) {
+	nodes := startMesh(t, 2)
+	if s, err := nodes[0].StatusOf(t.Context(), nodes[1].ID()); err != nil || s.Settings["limits"]["max_payload"] != "1048576" {
+		t.Errorf("status %+v, %v", s, err)
+	}
+}
+
+func TestClusterLoginsDoNotDelayClients(t *testing.T) {
+	n := startPeer(t, "n", secretCluster(), nil)
+	var guessers []*wiretest.Conn
+	for range 40 {
+		guessers = append(guessers, dialRoute(t, n, `CONNECT {"user":"u","pass":"guess","cluster":"C"}`+"\r\n"))
+	}
+	for _, p := range guessers {
+		p.Conn.Close()
+	}
+	dialRoute(t, n, `CONNECT {"cluster":"C"}`+"\r\n").WantEnd("-ERR 'Authorization Violation'\r\n")
+	if n.tuning.loginLimiter.RecordFailure("127.0.0.1", time.Now()) > 0 {
+		t.Error("clients from that address are delayed")
 	}
 }

@@ -1,14 +1,17 @@
 package node
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 
 	"shoal/node/auth"
 	"shoal/node/pubsub"
+	"shoal/wire"
 	"shoal/wire/wiretest"
 )
 
@@ -216,7 +219,17 @@ func TestTraceSampling(t *testing.T) {
 // TestTraceWithoutService checks that a node which cannot tell anything treats all messages alike.
 func TestTraceWithoutService(t *testing.T) {
 	n := startLone(t)
-	if proto := n.routeInfo(nil).Proto; proto >= pubsub.TraceProto {
+	nc, err := net.Dial("tcp", n.ClusterAddr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	peer := wiretest.Conn{T: t, Conn: nc, Reader: bufio.NewReader(nc)}
+	info, err := wire.ParseInfo([]byte(strings.TrimPrefix(peer.Line(), "INFO ")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if proto := info.Proto; proto >= pubsub.TraceProto {
 		t.Errorf("it tells peers that it speaks version %d", proto)
 	}
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB x 1\r\n")

@@ -5,8 +5,6 @@ import (
 	"os"
 	"strconv"
 	"strings"
-
-	"shoal/wire"
 )
 
 // People call a server without a configured name by its host and its port for clients. Two servers may be called so, such
@@ -43,27 +41,3 @@ func (n *Node) nameItself() {
 // Name returns what people call the node: its configured name, or its host name and port. Without a configured name it is
 // the ID before Start.
 func (n *Node) Name() string { return *n.called.Load() }
-
-// nameIn returns what people call the server that has sent an INFO to a peer. A nats-server whose name is its ID is called by
-// its address for clients, or, if it does not tell that, by the beginning of the ID, which stands for it in all commands.
-func nameIn(info *wire.ServerInfo) string {
-	const enough = 8
-	switch {
-	case info.Name != info.ID || tellsName(info):
-		return ownName(info)
-	case len(info.ConnectURLs) > 0:
-		return info.ConnectURLs[0]
-	}
-	return info.ID[:min(len(info.ID), enough)]
-}
-
-// ownName returns what a server calls itself in what it tells tools.
-func ownName(info *wire.ServerInfo) string {
-	if tellsName(info) {
-		return info.Shoal.Name
-	}
-	return info.Name
-}
-
-// tellsName reports whether a server has no configured name, and says what people call it.
-func tellsName(info *wire.ServerInfo) bool { return info.Shoal != nil && info.Shoal.Name != "" }

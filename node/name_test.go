@@ -77,7 +77,7 @@ func TestMembersWithoutNames(t *testing.T) {
 	}
 	// A nats-server without a name is called by its address.
 	joinRoute(t, a, "X")
-	if got := a.nameOf("X"); got != "10.0.0.1:4222" {
+	if got := a.Routes()[1].RemoteName; got != "10.0.0.1:4222" {
 		t.Errorf("a nats-server without a name is called %q", got)
 	}
 }

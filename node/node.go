@@ -5,20 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nkeys"
 
-	"shoal/membership"
 	"shoal/node/auth"
 	"shoal/node/clients"
+	"shoal/node/mesh"
 	"shoal/node/pubsub"
 	"shoal/node/transport"
-	"shoal/throttle"
 )
 
 // Node is one running broker. Make it with [New].
@@ -38,33 +35,12 @@ type Node struct {
 	system  *SystemClient // nil if nothing is attached
 	clients *clients.Server
 
-	strangers     throttle.Lobby  // connections to the cluster port that have proved nothing yet
-	strangerLines throttle.PerKey // what the log has of them
-
-	routeDoor transport.Acceptor
-
-	cluster       clusterName
-	routeListener net.Listener // nil if the node is to stay alone
-	routeHost     string       // what peers are told
-	routePort     int
-	routes        routes
-	targets       targets
-	dialWake      chan struct{}
-	dialErrors    throttle.Rate // of what the log has of attempts to get a route
-	readiness     readiness
-	members       members
-	peerLog       peerLog
-	asks          asks
-	secrets       secrets
-	peerFailures  *auth.Limiter // and of peers: who guesses at one port is to disturb nobody at the other
-	drain         drain
-	failure       atomic.Pointer[error] // why the node has stopped by itself
-	lasting       warnings              // about the server and its machine
-
-	firstRoutePing time.Duration
-	quietRoute     time.Duration // how long nothing may come over a route to a server that does not gossip before it is pinged
+	drain   drain
+	failure atomic.Pointer[error] // why the node has stopped by itself
+	lasting warnings              // about the server and its machine
 
 	broker *pubsub.Broker
+	mesh   *mesh.Mesh
 	engine *transport.Engine
 	tuning tuning
 	state  state
@@ -79,8 +55,10 @@ type tuning struct {
 	wideFanOut   int
 	maxPause     time.Duration
 	noQueueWatch bool
-	firstPing    time.Duration
-	loginLimiter *auth.Limiter
+
+	firstRoutePing, idleRoutePing time.Duration
+	firstPing                     time.Duration
+	loginLimiter                  *auth.Limiter
 }
 
 func newNode(opts Options, tune tuning) (*Node, error) {
@@ -102,12 +80,7 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 		id:    id,
 		name:  opts.ServerName,
 
-		firstRoutePing: firstRoutePing,
-		quietRoute:     quietRoute,
-
-		peerFailures: auth.NewLimiter(),
-		dialWake:     make(chan struct{}, 1),
-		done:         make(chan struct{}),
+		done: make(chan struct{}),
 	}
 	n.opts.Store(&opts)
 	n.tuning = tune
@@ -122,15 +95,10 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 	if n.clients, err = clients.New(n.broker, clientHost{n}, opts.clientOptions(tune)); err != nil {
 		return nil, err
 	}
-	n.routes.init()
-	n.cluster.init(opts.Cluster.Name)
-	n.targets.init(opts.Cluster.ConnectRetries, n.wakeDialer)
-	n.broker.RestrictRoutes(opts.Cluster.Permissions.rules())
-	n.readiness.init(n)
-	n.members.node = n
-	n.peerLog.init(n)
-	n.strangers.Max = min(maxStrangers, opts.share())
-	n.asks.init(n)
+	if n.mesh, err = mesh.New(n.broker, meshHost{n}, n.meshOptions(&opts)); err != nil {
+		return nil, err
+	}
+	n.handleRequests()
 	return n, nil
 }
 
@@ -166,8 +134,8 @@ func (n *Node) Start(ctx context.Context) error {
 		n.windUp()
 	})
 	var failed error
-	if n.routeListener != nil {
-		if failed = n.startCluster(running); failed == nil {
+	if n.mesh.Addr() != nil {
+		if failed = n.mesh.Start(running); failed == nil {
 			failed = n.Err() // a server with the same name, say
 		}
 	}
@@ -211,97 +179,34 @@ func (n *Node) Start(ctx context.Context) error {
 
 // listen takes the ports, and opens that for routes.
 func (n *Node) listen(ctx context.Context) error {
-	number := func(port int) string { return strconv.Itoa(max(port, 0)) }
 	err := n.clients.Listen(ctx)
 	if err != nil {
 		return err
 	}
-	if cluster := &n.options().Cluster; cluster.Port != 0 {
-		addr := net.JoinHostPort(cluster.Host, number(cluster.Port))
-		n.routeListener, err = new(net.ListenConfig).Listen(ctx, "tcp", addr)
-		if err != nil {
-			n.clients.StopAccepting()
-			return &ClusterListenError{fmt.Errorf("listen on %s: %w", addr, err)}
-		}
+	if err := n.mesh.Listen(ctx); err != nil {
+		n.clients.StopAccepting()
+		return &ClusterListenError{err}
 	}
 	n.nameItself()
 	return nil
 }
-
-// startCluster begins to serve and to dial peers, and waits for their interest, so that the first
-// message of the first client reaches everybody.
-func (n *Node) startCluster(running context.Context) error {
-	opts := &n.options().Cluster
-	n.routeHost, n.routePort = opts.Host, n.routeListener.Addr().(*net.TCPAddr).Port
-	if opts.Advertise != "" {
-		host, port, _ := transport.SplitAdvertised(opts.Advertise) // was validated
-		n.routeHost = host
-		if port != 0 {
-			n.routePort = port
-		}
-	}
-	n.asks.start(running)
-	if name, fixed := n.cluster.get(); fixed {
-		n.log.Info("Cluster name is " + name)
-	} else {
-		n.log.Info("Cluster name was not configured, the servers agree on one")
-	}
-	n.log.Info("Listening for route connections on " + n.ClusterAddr().String())
-	if opts.TLS != nil && opts.TLS.Config().InsecureSkipVerify {
-		n.log.Warn("The certificates of servers that this one connects to are not verified, as insecure wants it")
-	}
-	for _, u := range opts.Routes {
-		n.targets.configure(u)
-	}
-	if !opts.NoGossip {
-		switch err := n.members.start(running); {
-		case err == nil:
-			n.engine.Goroutines.Go(func() { n.members.run(running) })
-		case len(opts.Join) > 0:
-			return fmt.Errorf("gossip: %w", err)
-		default:
-			n.log.Warn("This node does not gossip", "error", err)
-		}
-	}
-	if text := n.openPort(n.routeListener.Addr().(*net.TCPAddr)); text != "" {
-		n.log.Warn(text)
-	}
-	n.engine.Goroutines.Go(func() { n.peerLog.run(running) })
-	n.engine.Goroutines.Go(func() { n.acceptRoutes(running) })
-	n.engine.Goroutines.Go(func() { n.dialAll(running) })
-	n.readiness.wait(running, opts.ReadyTimeout)
-	n.members.setState(membership.Active)
-	return nil
-}
-
-// clusterPort returns the number of the port for routes and gossip.
-func (n *Node) clusterPort() int { return n.routeListener.Addr().(*net.TCPAddr).Port }
 
 // windUp ends everything in good order. Peers and clients are told before anything is closed, and
 // routes are closed when the last client has gone, so that what clients sent until then arrives.
 func (n *Node) windUp() {
 	n.drain.allow(false)
 	n.clients.StopAccepting()
-	why := &transport.Ending{Reason: transport.ReasonServerShutdown}
-	if n.routeListener != nil {
-		n.routeListener.Close()
-		n.withdraw(true)
+	if n.mesh.Addr() != nil {
+		n.mesh.Withdraw(true)
 		n.clients.Withdraw()
 	}
 	if n.system != nil {
 		n.system.service.Leaves()
 	}
-	var left sync.WaitGroup
-	var told []string // that this node stops
-	for _, r := range n.routes.list() {
-		told = append(told, r.peer().ID)
-	}
-	left.Go(func() { n.members.leave(told) })
-	n.clients.Close()
-	n.system.stop()
-	n.routes.close(why)
-	left.Wait()
-	n.members.close()
+	n.mesh.Close(func() {
+		n.clients.Close()
+		n.system.stop()
+	})
 }
 
 // fail stops the node for a reason that [Node.Err] tells.
@@ -321,16 +226,6 @@ func (n *Node) Err() error {
 		return *err
 	}
 	return nil
-}
-
-// withdraw tells the peers that no client should come here any more, nor any request for a queue
-// group; and if leaving, not to look for this node again.
-func (n *Node) withdraw(leaving bool) {
-	n.broker.WithdrawQueues()
-	info := n.routeInfo(nil)
-	info.LameDuck = true
-	info.Shoal.Leaving = leaving
-	n.routes.broadcast(info.Append(nil))
 }
 
 // ClusterListenError says that the port for routes could not be opened, rather than that for clients.
@@ -360,7 +255,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		n.clients.Cut()
-		n.routes.cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
+		n.mesh.Cut()
 		<-n.done
 		return ctx.Err()
 	}
@@ -371,27 +266,3 @@ func (n *Node) Done() <-chan struct{} { return n.done }
 
 // ID returns the server ID, which is new for every Node.
 func (n *Node) ID() string { return n.id }
-
-// ClusterAddr returns the address of the listener for routes, or nil if there is none.
-func (n *Node) ClusterAddr() net.Addr {
-	if n.routeListener == nil {
-		return nil
-	}
-	return n.routeListener.Addr()
-}
-
-// acceptRoutes accepts peers until the listener is closed.
-func (n *Node) acceptRoutes(ctx context.Context) {
-	n.routeDoor.Run(ctx, n.engine.WithSpareFile(n.routeListener), n.log, "peer", func(nc net.Conn) {
-		r := n.newRoute(nc, nil)
-		if !n.routes.add(r) {
-			r.discard()
-			return
-		}
-		if n.engine.OutOfFiles() {
-			n.clients.FreeFiles()
-		}
-		r.newcomer = n.strangers.Enter(r.Addr(), r.giveWay)
-		r.begin()
-	})
-}

@@ -173,7 +173,7 @@ func (o Options) withDefaults() Options {
 		setDefault(&w.PingInterval, o.PingInterval)
 		o.WebSocket = &w
 	}
-	o.Cluster = o.Cluster.withDefaults(o.PingInterval)
+	o.Cluster = o.Cluster.WithDefaults(o.PingInterval)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -225,7 +225,7 @@ func (o Options) Validate() error {
 	if o.LameDuckGrace > o.LameDuckDuration {
 		return fmt.Errorf("lame_duck_grace_period: %v exceeds lame_duck_duration (%v)", o.LameDuckGrace, o.LameDuckDuration)
 	}
-	return o.Cluster.validate()
+	return o.Cluster.Validate()
 }
 
 func validPort(name string, port int) error {

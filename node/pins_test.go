@@ -77,10 +77,10 @@ func TestReloadEndsRoutesWithoutPin(t *testing.T) {
 	b := startPeer(t, "b", ClusterOptions{TLS: p.mutual(good, nil)}, []*Node{a})
 	c := startPeer(t, "c", ClusterOptions{TLS: p.mutual(bad, nil)}, []*Node{a})
 	waitForMesh(t, []*Node{a, b, c})
-	toB := a.routes.inSlot(b.ID(), soleSlot)
+	toB := a.Routes()[0].ID
 	reload(t, a, func(o *Options) { o.Cluster.TLS = pinned(good) })
 	wiretest.Eventually(t, "a has no route to c", func() bool { return len(a.Routes()) == 1 })
-	if a.routes.inSlot(b.ID(), soleSlot) != toB {
+	if a.Routes()[0].ID != toB {
 		t.Error("the route to b is another one")
 	}
 }

@@ -25,8 +25,8 @@ func (n *Node) Stats() Stats {
 		Start:            n.start,
 		Connections:      uint64(clients.Connections),
 		TotalConnections: clients.TotalConnections,
-		Remotes:          len(n.routes.list()),
-		Routes:           len(n.routes.registered()),
+		Remotes:          len(n.mesh.Peers()),
+		Routes:           len(n.Routes()),
 		Stats:            n.broker.Stats(),
 	}
 }

@@ -1,0 +1,183 @@
+package mesh
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"shoal/node/pubsub"
+	"shoal/node/transport"
+	"shoal/wire"
+	"shoal/wire/wiretest"
+)
+
+// traceRecorder collects message traces, so that the test can publish them later.
+type traceRecorder struct{ pending []func(*pubsub.Local) }
+
+func (*traceRecorder) UserInfo(pubsub.Asker) []byte { return nil }
+
+func (g *traceRecorder) Traced(account, subject string, t *pubsub.MessageTrace) {
+	g.pending = append(g.pending, func(l *pubsub.Local) {
+		text, err := json.Marshal(t)
+		if err != nil {
+			panic(err)
+		}
+		l.PublishIn(account, pubsub.Message{Subject: subject, Payload: text}) // the subject may be invalid
+	})
+}
+
+// entangled are accounts that messages take many ways through: to shorter and longer subjects, over a third
+// account, to services and back, and by mappings.
+func entangled() []pubsub.AccountOptions {
+	all := func(to string) []pubsub.MappedTo { return []pubsub.MappedTo{{Subject: to, Weight: 100}} }
+	return []pubsub.AccountOptions{
+		{
+			Name: "A", TraceDest: "told",
+			Exports: []pubsub.Export{
+				{Subject: "deliver.>"}, {Subject: "p.*.*"},
+				{Subject: "ask", Service: true, AllowTrace: true}, {Subject: "list.*", Service: true, Response: pubsub.ResponseStream},
+			},
+			Mappings: []pubsub.Mapping{{Subject: "m.*", Destinations: all("deliver.$1")}, {Subject: "to.*", Destinations: all("deliver.to.$1")}},
+		},
+		{
+			Name: "B",
+			Imports: []pubsub.Import{
+				{Account: "A", Subject: "deliver.>", To: "d.>", AllowTrace: true}, {Account: "A", Subject: "p.*.*", To: "price.in.$2.of.$1"},
+				{Account: "A", Subject: "ask", Service: true, To: "a.much.longer.question"}, {Account: "A", Subject: "list.*", Service: true, To: "l.*"},
+			},
+			Exports:  []pubsub.Export{{Subject: "d.>"}, {Subject: "l.*", Service: true, Response: pubsub.ResponseStream}},
+			Mappings: []pubsub.Mapping{{Subject: "x", Destinations: all("y")}},
+		},
+		{
+			Name: "C",
+			Imports: []pubsub.Import{
+				{Account: "B", Subject: "d.>", To: "what.has.come.over.two.accounts.>"}, {Account: "B", Subject: "l.*", Service: true, To: "*"},
+			},
+		},
+	}
+}
+
+// listeners are the clients beside a hostile peer: the account of each, its subscriptions, and what it publishes
+// before and after the peer has said something.
+var listeners = []struct{ account, subscribe, publish string }{
+	{"A", "SUB > 1\r\nSUB ask q 22\r\nSUB list.* q 333\r\n", "PUB deliver.x 2\r\nhi\r\nPUB m.x r 2\r\nhi\r\nHPUB m.x r" + tracedTail},
+	{"B", "SUB > 1\r\nSUB d.x 22\r\nSUB d.> q " + strings.Repeat("7", 60) + "\r\nSUB price.> q 4\r\nSUB d.> 5\r\nUNSUB 5 3\r\n",
+		"PUB a.much.longer.question d.x 2\r\nhi\r\nPUB l.x r 2\r\nhi\r\nHPUB l.x r" + tracedTail + "PUB x 1\r\n1\r\n"},
+	{"C", "SUB what.> 1\r\nSUB > q 22\r\nSUB r 333\r\n", "PUB x r 2\r\nhi\r\nHPUB x r" + tracedTail},
+	{pubsub.GlobalAccount, "SUB > 1\r\nSUB a.* q 22\r\n", "PUB a.b r 2\r\nhi\r\n"},
+}
+
+// FuzzPeer has a peer that belongs to the cluster send whatever it likes to a node with accounts that import from
+// each other: what is given, and what the choices make of parts. Nothing may panic, and what clients and the peer get
+// has to be whole messages. OWED is a subject by which some account awaits an answer.
+func FuzzPeer(f *testing.F) {
+	const ack = "$JS.ACK.S.C.1.1.1.17.4"
+	for _, seed := range []string{
+		"RMSG A deliver.orders.of.a.customer.with.a.long.name " + ack + "@ev.0 2\r\nhi\r\nRMSG A deliver.x " + ack + "@a.very.long.subject 2\r\nhi\r\n",
+		"HMSG A deliver.x + " + ack + "@ev q 12 14\r\nNATS/1.0\r\n\r\nhi\r\nRMSG B d.x + $JS.ACK.D.H.S.C.1.1.1.17.4@ev q q 0\r\n\r\n",
+		"RMSG A deliver.x $JS.ACK.a@b.C.1.1.1.17.4@ev 2\r\nhi\r\nRMSG A p.x.y $JS.ACK........@@ 2\r\nhi\r\n",
+		"RMSG A p.tea.eur | q nobody 2\r\nhi\r\nLMSG l A p.tea.eur r 0 2\r\nhi\r\nRMSG A deliver.x | 2\r\nhi\r\n",
+		"RS+ A > \r\nRS+ A ask q 3\r\nLS+ l A list.* q 1\r\nRS+ B > q 9\r\nRS+ C r\r\nRS- A >\r\n",
+		"RMSG A OWED 2\r\nhi\r\nRMSG A OWED + r q 2\r\nhi\r\nHMSG A OWED" + tracedTail + "RMSG A OWED 0\r\n\r\n",
+		"RS+ B >\r\nRS+ A >\r\nHMSG A deliver.x" + tracedTail + "HMSG A deliver.x + " + ack + "@ev q" + tracedTail + "HMSG B l.x r" + tracedTail,
+		"HMSG A deliver.x 74 76\r\nNATS/1.0\r\nNats-Trace-Dest: to.b\r\nNats-Trace-Hop: 1\r\nNats-Trace-Only: 1\r\n\r\nhi\r\n",
+	} {
+		f.Add([]byte(seed), []byte(seed))
+	}
+	f.Fuzz(provoke)
+}
+
+// provoke carries out one input of FuzzPeer on a node of its own.
+func provoke(t *testing.T, input, choices []byte) {
+	g := new(traceRecorder)
+	n := newMesh(t, Options{ServerName: "n", Cluster: ClusterOptions{Name: "C", Port: transport.RandomPort}}, entangled()...)
+	n.broker.SetSystem(g)
+	local, err := n.broker.NewLocal(pubsub.LocalOptions{Account: pubsub.SystemAccount})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var tapes []*tape
+	var sessions []*pubsub.Session
+	must := func(p *tape, text string) {
+		t.Helper()
+		if !p.feed([]byte(text)) {
+			t.Fatalf("closed after %.200q", text)
+		}
+	}
+	for _, l := range listeners {
+		p, s := playClient(n)
+		tapes, sessions = append(tapes, p), append(sessions, s)
+		must(p, strings.Replace(wiretest.ConnectQuiet, "{", `{"user":"`+l.account+`",`, 1)+l.subscribe)
+	}
+	r, _ := playRoute(n)
+	must(r, aRoute("X")+"PONG\r\n")
+	publish := func() {
+		for i, l := range listeners {
+			must(tapes[i], l.publish)
+		}
+	}
+	publish()
+	owed := "none"
+	for _, a := range n.broker.AccountStates() {
+		if len(a.Replies) > 0 {
+			owed = a.Replies[0].Subject
+			break
+		}
+	}
+	if len(choices) > 1000 {
+		choices = choices[:1000] // or it takes long
+	}
+	must(r, wiretest.Routed(choices, owed))
+	r.feed(bytes.ReplaceAll(input, []byte("OWED"), []byte(owed)))
+	publish()
+	for range 3 { // what is told may be traced itself, but not for ever
+		pending := g.pending
+		g.pending = nil
+		for _, f := range pending {
+			f(local)
+		}
+	}
+
+	sids := make([][]string, len(sessions))
+	for i, s := range sessions {
+		for _, sub := range s.Subscriptions() {
+			sids[i] = append(sids[i], sub.SID)
+		}
+	}
+	local.Close()
+	closeAll(t, n, append(tapes, r)...)
+	checkTape(t, r, wire.FromRoute, nil)
+	for i, p := range tapes {
+		checkTape(t, p, wire.FromServer, sids[i])
+	}
+}
+
+// checkTape checks that a connection got whole operations, and a client only messages for its subscriptions.
+func checkTape(t *testing.T, tape *tape, role wire.Role, sids []string) {
+	t.Helper()
+	p := wire.Parser{Role: role, Headers: true, MaxControlLine: 32 << 20}
+	for text := []byte(tape.sent.String()); len(text) > 0; {
+		k, err := p.Next(text)
+		op := &p.Op
+		if err == nil && k == 0 {
+			err = errors.New("incomplete")
+		}
+		if err == nil && op.Subject != nil {
+			// Clients of nats-servers can put CR into a subject, and libraries know that.
+			if bytes.ContainsAny(op.Subject, " \t\n") || bytes.ContainsAny(op.Reply, " \t\n") {
+				err = errors.New("a blank in a subject")
+			}
+			if role == wire.FromServer && !slices.Contains(sids, string(op.SID)) && string(op.SID) != "5" {
+				err = fmt.Errorf("no subscription has the ID %q", op.SID)
+			}
+		}
+		if err != nil {
+			t.Fatalf("the connection with the subscriptions %q got %.200q: %v", sids, text, err)
+		}
+		text = text[k:]
+	}
+}

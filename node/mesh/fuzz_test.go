@@ -1,0 +1,136 @@
+package mesh
+
+import (
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+
+	"shoal/node/pubsub"
+	"shoal/node/transport"
+	"shoal/wire/wiretest"
+)
+
+// FuzzRoute feeds a node what a peer could send, whole and byte by byte, while a client of the node
+// subscribes, and checks that nothing panics and that nothing is left of the peer in the end.
+func FuzzRoute(f *testing.F) {
+	hello := aRoute("X")
+	for _, seed := range []string{
+		"PONG\r\nRS+ $G a.b\r\nRS+ $G a.b q 3\r\nRMSG $G a.b 2\r\nhi\r\nRS- $G a.b\r\nRS- $G a.b q\r\n",
+		"PONG\r\nRMSG $G a.b + r q1 q2 2\r\nhi\r\nHMSG $G a.b | q2 12 14\r\nNATS/1.0\r\n\r\nhi\r\nLMSG l $G a.b 0 0\r\n\r\n",
+		"RS+ $G a.b\r\nHMSG $G a.b" + tracedTail + "PONG\r\nHMSG $G a.b | q" + tracedTail,
+		"LS+ l $G a.b q 1\r\nPONG\r\nRS+ $G a.b q 1\r\nRMSG $G a.b | q nope 0\r\n\r\n",
+		`INFO {"server_id":"Y","ip":"nats-route://127.0.0.1:9/","cluster":"C"}` + "\r\n" + `INFO {"server_id":"X","ldm":true}` + "\r\n",
+		`INFO {"server_id":"","route_acc_add_reqid":"x","route_account":"A"}` + "\r\nA+ x\r\n-ERR 'x'\r\n",
+	} {
+		f.Add([]byte(hello), []byte(seed))
+	}
+	f.Add([]byte(`CONNECT {"cluster":"C"}`+"\r\n"), []byte(`INFO {"server_id":"X","route_account":"$SYS","shoal":{"proto":1}}`+"\r\nRS+ a\r\nRMSG a 0\r\n\r\n"))
+	n := newMesh(f, Options{Cluster: ClusterOptions{Name: "C", Port: transport.RandomPort, PoolSize: 2}})
+	n.broker.SetSystem(new(traceRecorder))
+	f.Fuzz(func(t *testing.T, hello, rest []byte) {
+		for _, step := range []int{1 << 20, 1} {
+			c, _ := playClient(n)
+			if !c.feed([]byte(wiretest.ConnectQuiet + "SUB a.b q 1\r\nSUB > 2\r\n")) {
+				t.Fatal("the client was closed")
+			}
+			r, _ := playRoute(n)
+			for _, part := range [][]byte{hello, rest} {
+				for chunk := range slices.Chunk(part, step) {
+					r.feed(chunk)
+				}
+			}
+			closeAll(t, n, r, c)
+		}
+	})
+}
+
+// tape is a connection that the test feeds read by read. It records all that it is sent.
+type tape struct {
+	net.Conn // receives
+
+	sent   wiretest.Log
+	input  chan []byte
+	rest   []byte        // of the last input
+	idle   chan struct{} // gets a value when the reader wants more
+	closed chan struct{}
+	once   sync.Once
+}
+
+// play starts the session that open makes on a new tape.
+func play(n *Mesh, open func(net.Conn) *pubsub.Session) (*tape, *pubsub.Session) {
+	p := &tape{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
+	p.Conn = transport.ToWriter(&p.sent)
+	s := open(p)
+	n.engine.Goroutines.Go(func() { s.Serve(nil) })
+	<-p.idle
+	return p, s
+}
+
+func playRoute(n *Mesh) (*tape, *pubsub.Session) {
+	return play(n, func(nc net.Conn) *pubsub.Session {
+		r := n.newRoute(nc, nil)
+		r.greet()
+		return &r.Session
+	})
+}
+
+func (p *tape) Read(b []byte) (int, error) {
+	for len(p.rest) == 0 {
+		select {
+		case p.idle <- struct{}{}:
+		default:
+		}
+		select {
+		case p.rest = <-p.input:
+		case <-p.closed:
+			return 0, io.EOF
+		}
+	}
+	n := copy(b, p.rest)
+	p.rest = p.rest[n:]
+	return n, nil
+}
+
+func (p *tape) Close() error {
+	p.once.Do(func() { close(p.closed) })
+	return nil
+}
+
+// feed returns when the reader has executed b. It reports whether the connection is still open.
+func (p *tape) feed(b []byte) bool {
+	select {
+	case p.input <- b:
+	case <-p.closed:
+		return false
+	}
+	select {
+	case <-p.idle:
+		return true
+	case <-p.closed:
+		return false
+	}
+}
+
+// closeAll closes the tapes, and checks that nothing has panicked and that nothing of their sessions is left.
+func closeAll(t *testing.T, n *Mesh, tapes ...*tape) {
+	t.Helper()
+	for _, p := range tapes {
+		p.Close()
+	}
+	n.engine.Goroutines.Wait()
+	s := n.broker.Stats()
+	if s.PanickedClients+s.PanickedRoutes != 0 {
+		t.Fatal("a reader has panicked")
+	}
+	if subs := n.broker.Index("").Subscriptions; subs != 0 || len(n.Routes(false)) != 0 || s.CacheBytes != 0 {
+		t.Fatalf("%d subscriptions, %d routes and %d bytes of cache are left", subs, len(n.Routes(false)), s.CacheBytes)
+	}
+}
+
+func playClient(n *Mesh) (*tape, *pubsub.Session) {
+	return play(n, func(nc net.Conn) *pubsub.Session { return &openClient(n, nc).Session })
+}
+
+const tracedTail = " 34 36\r\nNATS/1.0\r\nNats-Trace-Dest: a.b\r\n\r\nhi\r\n"
