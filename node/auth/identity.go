@@ -41,6 +41,8 @@ type Identity struct {
 	Rules *Rules
 	// configured is the user's configuration, with the secret. Renew compares it with a new configuration.
 	configured *User
+	// restored replaces the secret of configured in an identity from [IdentityState.Identity].
+	restored *secretDigest
 	// connection is the client's connection type.
 	connection string
 	// proven is false for a client without credentials. mapped is true if a certificate identified the user.

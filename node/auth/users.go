@@ -244,7 +244,7 @@ func (u *Users) Renew(id *Identity) *Identity {
 		}
 		return u.identity(e, id.connection, false)
 	}
-	if e.user.Password != old.Password || id.mapped != (u.mapping && e.user.NKey == "") {
+	if !id.hasSecret(e.user.Password) || id.mapped != (u.mapping && e.user.NKey == "") {
 		return nil
 	}
 	return u.identity(e, id.connection, true)

@@ -33,11 +33,16 @@ func (s *Server) greet(c *client, t *transport.TLSOptions) {
 		}
 	}
 	if refused != nil {
-		c.End(refused)
-		s.engine.Goroutines.Go(func() { c.Serve(nil) })
+		c.refuse(refused)
 		return
 	}
 	c.run(func() error { return c.handshake(t) })
+}
+
+// refuse ends a client that is not registered.
+func (c *client) refuse(e *transport.Ending) {
+	c.End(e)
+	c.server.engine.Goroutines.Go(func() { c.Serve(nil) })
 }
 
 // handshake reads the PROXY header and negotiates TLS, if they are configured.
@@ -92,13 +97,20 @@ func (s *Server) newClient(nc net.Conn, web *webRequest) *client {
 
 // finishHandshake gives a registered client its provisional identity and sets its alarms.
 func (c *client) finishHandshake() {
+	c.server.broker.BlockReload()
+	defer c.server.broker.UnblockReload()
+	c.activate()
+}
+
+// activate is finishHandshake for a caller that blocks reloads.
+func (c *client) activate() {
 	s := c.server
 	c.pingAlarm.Fire, c.loginAlarm.Fire = c.checkPing, c.loginTimedOut
-	s.broker.BlockReload()
-	defer s.broker.UnblockReload()
 	opts := s.options()
 	c.EndUnpinned(c.tlsOptions(opts)) // a reload may have come during the handshake
-	c.logInAnonymously(opts)
+	if c.provisional {
+		c.logInAnonymously(opts)
+	}
 	s.engine.Alarms.Set(&c.pingAlarm, time.Now().Add(c.pingInterval(opts)))
 	c.setLoginAlarm(opts)
 	c.handshakeDone.Store(true)

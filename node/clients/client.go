@@ -55,6 +55,8 @@ type client struct {
 	// provisional is set until the client's first operation. Until then a reload replaces its identity
 	// freely.
 	provisional bool
+	// lostUnchecked is set if the client had unchecked credentials before it was restored.
+	lostUnchecked bool
 }
 
 // kind returns the name of the connection type in the log.
@@ -72,7 +74,7 @@ func (c *client) Inspect(b []byte) error {
 		return nil
 	}
 	c.hasInput = true
-	if b[0]|0x20 == 'c' {
+	if startsConnect(b) {
 		return nil
 	}
 	c.server.broker.BlockReload()
@@ -94,6 +96,9 @@ func (c *client) Inspect(b []byte) error {
 	return nil
 }
 
+// startsConnect reports whether b, which is not empty, begins like CONNECT. No other operation begins with C.
+func startsConnect(b []byte) bool { return b[0]|0x20 == 'c' }
+
 // Handle implements [pubsub.Handler].
 func (c *client) Handle(op *wire.Op) error {
 	switch op.Verb {
@@ -112,20 +117,20 @@ func (c *client) Handle(op *wire.Op) error {
 
 // Closed implements [pubsub.Handler].
 func (c *client) Closed(e *transport.Ending, subscriptions int) {
-	v := c.describeClosed(e, subscriptions)
-	c.server.closed.add(v, c.server.options().MaxClosedClients)
 	c.server.engine.Alarms.Cancel(&c.pingAlarm)
 	c.server.engine.Alarms.Cancel(&c.loginAlarm)
-	c.notifyClosed(e, &v)
+	if e.Reason != transport.ReasonDetached {
+		c.recordClosed(e, subscriptions)
+	}
 	c.server.clients.remove(c)
 	level := e.Reason.Level()
 	if e.IsProbe() || e == tooManyClients && !c.server.refusalLogRate.Allow(time.Now(), e.Text) {
 		level = slog.LevelDebug // these repeat often
 	}
 	c.LogClosed(c.kind(), level)
+	// Wait for a running reload, which may still move the client to another account. Later ones do not see it.
 	c.server.broker.BlockReload()
-	defer c.server.broker.UnblockReload()
-	c.provisional = false // keeps a reload from counting the client in another account
+	c.server.broker.UnblockReload()
 }
 
 // connect handles CONNECT, which a client may repeat.

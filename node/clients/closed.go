@@ -72,3 +72,10 @@ func (t *closedClients) all() []Connection {
 	defer t.mu.Unlock()
 	return t.latest(len(t.ring))
 }
+
+// recordClosed records the end of the client and notifies the observer.
+func (c *client) recordClosed(e *transport.Ending, subscriptions int) {
+	v := c.describeClosed(e, subscriptions)
+	c.server.closed.add(v, c.server.options().MaxClosedClients)
+	c.notifyClosed(e, &v)
+}

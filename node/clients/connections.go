@@ -194,28 +194,30 @@ func (c *client) matches(q *ConnectionQuery) bool {
 
 // describe returns the client's description without the expensive fields: address and subscriptions.
 func (c *client) describe() *Connection {
-	out, said := c.State(), c.loadProfile()
+	s := c.snapshot()
 	v := &Connection{
-		ID:            c.ID,
-		Start:         c.Start,
-		LastActivity:  time.Unix(0, max(c.Start.UnixNano(), out.LastActive, out.LastSent)),
-		RTT:           out.RTT,
-		Pending:       out.Pending,
-		InMsgs:        out.InMsgs,
-		InBytes:       out.InBytes,
-		OutMsgs:       out.OutMsgs,
-		OutBytes:      out.OutBytes,
-		Stalls:        out.Stalls,
-		Subscriptions: out.NumSubscriptions,
-		Name:          said.name,
-		Lang:          said.lang,
-		Version:       said.version,
-		User:          c.user(),
-		Account:       c.Account(),
-		WebSocket:     c.web != nil,
+		ID:            s.ID,
+		Start:         s.Start,
+		LastActivity:  time.Unix(0, max(s.Start.UnixNano(), s.LastActive, s.LastSent)),
+		User:          displayUser(s.Identity, s.SentToken),
+		Subscriptions: s.NumSubscriptions,
+		RTT:           s.RTT,
+		Pending:       s.Pending,
+		InMsgs:        s.InMsgs,
+		InBytes:       s.InBytes,
+		OutMsgs:       s.OutMsgs,
+		OutBytes:      s.OutBytes,
+		Stalls:        s.Stalls,
+		Name:          s.Name,
+		Lang:          s.Lang,
+		Version:       s.Version,
+		Account:       s.Account,
+		WebSocket:     s.WebSocket,
+		TLSVersion:    s.TLSVersion,
+		TLSCipher:     s.TLSCipher,
+		TLSFirst:      s.TLSFirst,
 	}
 	if state := c.TLS(); state != nil {
-		v.TLSVersion, v.TLSCipher, v.TLSFirst = state.Version, state.CipherSuite, c.tlsFirst
 		v.Certificates = state.PeerCertificates
 	}
 	return v

@@ -109,7 +109,7 @@ func (c *client) applyIdentity(opts *Options, id *auth.Identity) (done bool, err
 		c.logInAnonymously(opts)
 	}
 	if err == nil {
-		c.admitted, c.provisional = true, false
+		c.admitted, c.provisional, c.lostUnchecked = true, false, false
 	}
 	return true, err
 }

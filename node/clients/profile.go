@@ -1,5 +1,7 @@
 package clients
 
+import "shoal/node/auth"
+
 // profile is the part of a client's CONNECT that monitoring shows.
 type profile struct {
 	name, lang, version string
@@ -24,16 +26,7 @@ func (c *client) loadProfile() profile {
 }
 
 // user returns the name of the client's user, which is safe to display.
-func (c *client) user() string {
-	switch id := c.Identity(); {
-	case id == nil:
-		return ""
-	case id.User == "" && c.loadProfile().token:
-		return hiddenToken
-	default:
-		return id.User
-	}
-}
+func (c *client) user() string { return displayUser(c.Identity().State(nil), c.loadProfile().token) }
 
 // claimedUser returns the user name in the client's CONNECT, which may be false.
 func (c *client) claimedUser() string {
@@ -47,4 +40,14 @@ func (c *client) claimedUser() string {
 		return hiddenToken
 	}
 	return ""
+}
+
+func displayUser(id *auth.IdentityState, sentToken bool) string {
+	switch {
+	case id == nil:
+		return ""
+	case id.User == "" && sentToken:
+		return hiddenToken
+	}
+	return id.User
 }

@@ -97,41 +97,40 @@ func inheritPasswordCache(now, old Authenticator) {
 
 // reauthorize applies new options to a connected client, and reports false if it has ended the client.
 func (c *client) reauthorize(r *pubsub.Review, opts *Options) bool {
-	switch a := c.authenticator(opts); {
-	case c.EndUnpinned(c.tlsOptions(opts)):
+	if c.EndUnpinned(c.tlsOptions(opts)) {
 		return false
-	case c.provisional:
+	}
+	if c.provisional {
 		c.renewProvisional(opts)
 		return r.Keep(&c.Client)
-	case a != nil:
-		if id := c.renew(a); id != nil {
-			return r.Renew(&c.Client, id)
-		}
-	case c.Account() == pubsub.GlobalAccount || !c.Identity().Proven():
-		return r.Renew(&c.Client, nil)
 	}
-	c.End(&transport.Ending{Reason: transport.ReasonCredentialsRevoked})
+	if id, ok := c.renew(opts, c.Identity(), c.Account()); ok {
+		return r.Renew(&c.Client, id)
+	}
+	c.End(revoked)
 	return false
 }
 
-// renew returns the client's identity under a new authenticator, or nil if it is refused. Unchecked
-// credentials are checked now, unless that needs a password hash, which would block all clients.
-func (c *client) renew(now Authenticator) *auth.Identity {
-	id, credentials := c.Identity(), c.unchecked.Load()
+// renew returns the identity under opts of a client that had id and account, or false if the client is refused.
+// Unchecked credentials are checked now, unless that needs a password hash, which would block all clients.
+func (c *client) renew(opts *Options, id *auth.Identity, account string) (*auth.Identity, bool) {
+	a := c.authenticator(opts)
+	if a == nil {
+		return nil, account == pubsub.GlobalAccount || !id.Proven()
+	}
+	credentials := c.unchecked.Load()
 	if credentials == nil {
-		if renewed := now.Renew(id); renewed != nil || id.Proven() {
-			return renewed
+		if renewed := a.Renew(id); renewed != nil || id.Proven() || c.lostUnchecked {
+			return renewed, renewed != nil
 		}
 		credentials = &auth.Credentials{Certificate: c.Certificate(), ConnectionType: c.connectionType()}
 	}
-	if now.Cost(*credentials) == auth.CostHash {
-		return now.Renew(id)
+	if a.Cost(*credentials) == auth.CostHash {
+		renewed := a.Renew(id)
+		return renewed, renewed != nil
 	}
-	renewed, err := now.Authenticate(*credentials)
-	if err != nil {
-		return nil
-	}
-	return renewed
+	renewed, err := a.Authenticate(*credentials)
+	return renewed, err == nil && renewed != nil
 }
 
 // renewProvisional repeats logInAnonymously within a reload, and updates the login alarm.
@@ -142,3 +141,6 @@ func (c *client) renewProvisional(opts *Options) {
 		c.setLoginAlarm(opts)
 	}
 }
+
+// revoked ends clients that new options do not admit.
+var revoked = &transport.Ending{Reason: transport.ReasonCredentialsRevoked}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"unsafe"
 
 	"shoal/node/transport"
 	"shoal/wire/wiretest"
@@ -106,6 +107,7 @@ func TestInvalidOptions(t *testing.T) {
 		"auth_timeout":            func(o *Options) { o.AuthTimeout = 0 },
 		"ping_interval":           func(o *Options) { o.PingInterval = -1 },
 		"ping_max":                func(o *Options) { o.MaxPingsOut = 0 },
+		"StateKey":                func(o *Options) { o.StateKey = []byte("short") },
 		"FirstPing":               func(o *Options) { o.FirstPing = -1 },
 		"tls":                     func(o *Options) { o.TLS = &transport.TLSOptions{} },
 		"websocket tls":           func(o *Options) { o.WebSocket.NoTLS = false },
@@ -117,5 +119,12 @@ func TestInvalidOptions(t *testing.T) {
 		if _, err := New(s.broker, testHost{}, o); err == nil || !strings.HasPrefix(err.Error(), field+": ") {
 			t.Errorf("got error %v, want one about %s", err, field)
 		}
+	}
+}
+
+// TestClientSize keeps a client within the allocator's size class of 1,280 bytes, of which 8 are a header.
+func TestClientSize(t *testing.T) {
+	if size := unsafe.Sizeof(client{}); size > 1280-8 {
+		t.Errorf("a client takes %d bytes, so each connection needs a larger size class", size)
 	}
 }
