@@ -36,6 +36,7 @@ import (
 
 // challenge is what one side of a connection knows of the proofs. It belongs to the reader.
 type challenge struct {
+	word     string // the word of a stream; empty for a route
 	nonce    string // of the accepting side
 	dialler  string // ID with which the dialling side has proved itself, empty if it has not
 	answer   string // proof that the accepting side owes
@@ -93,7 +94,7 @@ func (r *route) authenticate(o *wire.ConnectOptions) error {
 // examine looks at the credentials or the proof of whoever has connected, and returns why they are no good, if so.
 func (r *route) examine(o *wire.ConnectOptions) error {
 	own := &r.mesh.options().Cluster
-	p := &r.proof
+	p, key := &r.proof, r.mesh.ownKey()
 	byCertificate := own.certificateDecides()
 	if byCertificate && !own.recognize(r.Certificate()) {
 		return errors.New("its certificate neither names the user of --cluster nor a host of routes or join, as far as these count here")
@@ -106,17 +107,17 @@ func (r *route) examine(o *wire.ConnectOptions) error {
 		err := want.Authenticate(auth.Credentials{User: o.User, Password: o.Pass, Suspect: r.suspect})
 		p.proven = err == nil
 		return err
-	case p.nonce == "":
+	case p.nonce == "" || key == nil: // a reload may have removed the key
 		return errors.New("it proves to know a password that is not known here, or only as a hash")
 	}
-	binding, err := r.binding()
+	binding, err := tlsBinding(r.TLS())
 	if err == nil && o.ShoalDialled != "" {
 		binding, err = r.wayBinding(o.ShoalDialled)
 	}
 	if err != nil {
 		return err
 	}
-	dials, accepts := proofs(r.mesh.ownKey(), p.nonce, o.ShoalNonce, r.mesh.id, o.Name, o.Cluster, binding)
+	dials, accepts := proofs(keyFor(p.word, key), p.nonce, o.ShoalNonce, r.mesh.id, o.Name, o.Cluster, binding)
 	if o.Name == "" || o.Name == r.mesh.id || !isCode(o.ShoalProof, dials) {
 		return errors.New("it does not know the password of the cluster here" + compareClusters)
 	}
@@ -150,62 +151,8 @@ func refusedLogin(err error, hold time.Duration) *transport.Ending {
 	return refused
 }
 
-// credentials puts into the CONNECT for a server that was dialled what is to convince it, or says why
-// there should be none.
-func (r *route) credentials(o *wire.ConnectOptions, info *wire.ServerInfo) error {
-	own, a := &r.mesh.options().Cluster, r.attempt
-	user, password := own.User, own.Password
-	given := a.url != nil && a.url.User != nil
-	if given {
-		user = a.url.User.Username()
-		password, _ = a.url.User.Password()
-	}
-	// As between nats-servers, what a peer has said of such a server counts, not only what it says itself.
-	foreign := a.foreign && !r.isShoal
-	switch {
-	case !a.configured && !foreign && !r.belongsByCertificate():
-		return r.distrust(info, "has a certificate by which it would be refused here")
-	case !info.AuthRequired && own.wantsPassword() && (r.isShoal || !a.configured && !foreign):
-		// It takes everybody, so it is none of this cluster, or somebody in the place of one.
-		return &transport.Ending{Reason: transport.ReasonAuthFailure, Err: fmt.Errorf("%q at %s asks for no password, and this server has one%s",
-			nameIn(info), r.RemoteAddr(), compareClusters)}
-	case !info.AuthRequired && (r.isShoal || !given && !foreign), user == "" && password == "":
-		return nil
-	case !given && own.hashed():
-		return r.distrust(info, "asks for the password, of which this node has only a hash; its --cluster needs it in clear")
-	case r.isShoal && info.Shoal.Nonce != "":
-		nonce := newNonce()
-		binding, err := r.binding()
-		if err != nil {
-			return refusedLogin(err, 0)
-		}
-		if binding == "" && !a.configured && !a.vouched {
-			if info.Shoal.Proto < wayProto {
-				return r.distrust(info, "is an older version that cannot prove who it is at an address that only gossip has told of")
-			}
-			o.ShoalDialled, binding = a.addr, dialledText+a.addr
-		}
-		dials, accepts := proofs(r.mesh.secrets.key(user, password), info.Shoal.Nonce, nonce, info.ID, r.mesh.id, o.Cluster, binding)
-		o.ShoalNonce, o.ShoalProof = nonce, hex.EncodeToString(dials)
-		r.proof.expected = accepts
-		return nil
-	case a.configured, foreign:
-		o.User, o.Pass = user, password
-		return nil
-	case r.isShoal:
-		return r.distrust(info, "offers no proof that it knows the password; its --cluster needs it in clear")
-	}
-	return r.distrust(info, "asks for the password, but is no shoal node, and only gossip has told of it")
-}
-
 // compareClusters tells an operator what to look at.
 const compareClusters = "; compare --cluster and --cluster_pass_file on both servers, or make a new invitation"
-
-// distrust returns why the node does not introduce itself to a server that was dialled.
-func (r *route) distrust(info *wire.ServerInfo, why string) error {
-	return &transport.Ending{Reason: transport.ReasonAuthFailure,
-		Err: fmt.Errorf("%q at %s %s, so it is no peer unless it is named in --routes", nameIn(info), r.RemoteAddr(), why)}
-}
 
 // verify checks, in the second INFO of a server that was dialled, that it knows the password as well.
 func (r *route) verify(info *wire.ServerInfo) error {
@@ -219,4 +166,12 @@ func (r *route) verify(info *wire.ServerInfo) error {
 	}
 	r.proof.expected, r.proof.proven = nil, true
 	return nil
+}
+
+// keyFor binds a key to the word of a stream, so that a proof is valid neither for another word nor for a route.
+func keyFor(word string, key []byte) []byte {
+	if word == "" {
+		return key
+	}
+	return code(key, "stream", word)
 }

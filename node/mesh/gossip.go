@@ -21,7 +21,7 @@ const (
 )
 
 // shoalProto is [wire.ShoalInfo.Proto] of this version.
-const shoalProto = 4
+const shoalProto = 5
 
 // routeProto is the version of the protocol of routes that a node speaks without a [SystemService].
 const routeProto = 2

@@ -2,14 +2,13 @@ package mesh
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/url"
-	"strings"
+	"strconv"
 	"time"
 
 	"shoal/membership"
@@ -28,104 +27,29 @@ const gossipWord = "GOSSIP"
 // route instead.
 var errOldGossip = errors.New("it gossips as another version of shoal does")
 
-// beginsGossip reports whether a connection that was accepted begins as a stream of gossip, and as an error that
-// it is one of another version.
-func beginsGossip(b []byte) (bool, error) {
-	if !bytes.HasPrefix(b, []byte(gossipWord)) {
-		return false, nil
-	}
-	if !bytes.HasPrefix(b, []byte(gossipLine)) {
-		return false, &transport.Ending{Reason: transport.ReasonClientClosed, Err: errOldGossip}
-	}
-	return true, nil
-}
-
-// handOver gives the connection to the gossip of the node.
-func (r *route) handOver(nc net.Conn, unread []byte) {
-	rest := unread[len(gossipLine):]
-	r.mesh.engine.Alarms.Cancel(&r.handshake)
-	r.mesh.routes.forget(r)
-	leave := func() { r.newcomer.Leave() }
-	r.mesh.members.stream(&prefixedConn{Conn: nc, r: io.MultiReader(bytes.NewReader(rest), nc), closed: leave}, leave)
-}
-
-// prefixedConn is a connection of which some bytes have been read already.
-type prefixedConn struct {
-	net.Conn
-	r      io.Reader
-	closed func() // called when it is closed, nil if nobody wants to know
-}
-
-func (c *prefixedConn) Read(b []byte) (int, error) { return c.r.Read(b) }
-
-func (c *prefixedConn) Close() error {
-	if c.closed != nil {
-		c.closed()
-	}
-	return c.Conn.Close()
-}
-
 // dialGossip opens a stream of gossip to the cluster port of another node. The deadline of ctx bounds
 // the handshake. A server that does not gossip with this node is reported as a [NoGossipError], and if somebody has
 // named its address, it becomes a configured route.
-func (n *Mesh) dialGossip(ctx context.Context, addr string, named bool) (_ net.Conn, err error) {
-	nc, err := n.network.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return nil, err
+func (n *Mesh) dialGossip(ctx context.Context, addr string, configured bool) (net.Conn, error) {
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, handshakeTime)
+		defer cancel()
 	}
-	defer func() {
-		if err != nil {
-			nc.Close()
+	s, err := n.openStream(ctx, addr, addr, func(s *stream, _ *bufio.Reader, info *wire.ServerInfo) error {
+		if why := n.silentFor(info, s.RemoteAddr().String()); why != "" {
+			if configured {
+				n.joinRoute(addr, nameIn(info), why)
+			}
+			return &NoGossipError{Addr: addr, Name: nameIn(info), Why: why}
 		}
-	}()
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		deadline = time.Now().Add(handshakeTime)
-	}
-	stream, err := n.encryptGossip(nc, addr, deadline)
+		_, err := io.WriteString(s, gossipLine)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	if err := nc.SetDeadline(deadline); err != nil {
-		return nil, err
-	}
-	const maxInfo = 256 << 10
-	r := bufio.NewReaderSize(io.LimitReader(stream, maxInfo), 4<<10)
-	line, err := r.ReadString('\n')
-	if errors.Is(err, io.EOF) && n.options().Cluster.TLS == nil {
-		err = errNoInfo
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read INFO from %s: %w", addr, err)
-	}
-	arg, ok := strings.CutPrefix(line, "INFO ")
-	if !ok {
-		return nil, fmt.Errorf("%s is not the cluster port of a server: it says %.40q", addr, line)
-	}
-	info, err := wire.ParseInfo([]byte(arg))
-	if err != nil {
-		return nil, fmt.Errorf("INFO from %s: %w", addr, err)
-	}
-	if err := checkClusterPort(info); err != nil {
-		return nil, err
-	}
-	if why := n.silentFor(info, nc.RemoteAddr().String()); why != "" {
-		if named {
-			n.joinRoute(addr, nameIn(info), why)
-		}
-		return nil, &NoGossipError{Addr: addr, Name: nameIn(info), Why: why}
-	}
-	if _, err := io.WriteString(stream, gossipLine); err != nil {
-		return nil, err
-	}
-	if err := nc.SetDeadline(time.Time{}); err != nil {
-		return nil, err
-	}
-	rest, err := r.Peek(r.Buffered())
-	if err != nil {
-		return nil, err
-	}
-	return &prefixedConn{Conn: stream, r: io.MultiReader(bytes.NewReader(bytes.Clone(rest)), stream)}, nil
+	return s, nil
 }
 
 // silentFor returns why the node does not gossip with the server that has sent an INFO, empty if it does.
@@ -165,3 +89,11 @@ func (e *NoGossipError) Error() string { return e.Addr + " (" + e.Name + ") " + 
 
 // Unwrap returns what package membership knows it by.
 func (e *NoGossipError) Unwrap() error { return membership.ErrNoGossip }
+
+// admitGossip is the [admitFunc] of gossip. The stream stays in the lobby until gossip has authenticated it.
+func admitGossip(r *route, version string) (func(*stream), error) {
+	if version != strconv.Itoa(membership.Version) {
+		return nil, &transport.Ending{Reason: transport.ReasonClientClosed, Err: errOldGossip}
+	}
+	return func(s *stream) { r.mesh.members.stream(s, func() { r.newcomer.Leave() }) }, nil
+}

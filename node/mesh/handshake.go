@@ -169,9 +169,11 @@ func (r *route) introduce(info *wire.ServerInfo) error {
 func (r *route) sendConnect(info *wire.ServerInfo, name string, fixed bool) error {
 	o := r.mesh.routeConnect()
 	o.Cluster, o.ClusterDynamic = name, !fixed
-	if err := r.credentials(o, info); err != nil {
+	l := &login{mesh: r.mesh, attempt: r.attempt, addr: r.RemoteAddr(), tls: r.TLS()}
+	if err := l.credentials(o, info); err != nil {
 		return err
 	}
+	r.proof.expected = l.expected
 	r.SendLine(o.Append(nil))
 	return nil
 }

@@ -117,7 +117,8 @@ func (n *Mesh) Addr() net.Addr {
 }
 
 // Close leaves the cluster, after Withdraw(true). While the goodbye spreads by gossip, it calls finish, which may
-// still send messages to peers. Then it closes all routes. The caller waits for the goroutines of the engine.
+// still send messages to peers. Then it closes all routes and streams, and waits for the stream handlers.
+// The caller waits for the goroutines of the engine.
 func (n *Mesh) Close(finish func()) {
 	var notified []string
 	for _, r := range n.routes.list() {
@@ -127,13 +128,16 @@ func (n *Mesh) Close(finish func()) {
 	left.Go(func() { n.members.leave(notified) })
 	finish()
 	n.routes.close(&transport.Ending{Reason: transport.ReasonServerShutdown})
+	n.streams.close()
+	n.streams.handlers.Wait()
 	left.Wait()
 	n.members.close()
 }
 
-// Cut closes all routes at once, drops their backlog, and refuses new routes.
+// Cut closes all routes and streams at once, drops their backlog, and refuses new ones.
 func (n *Mesh) Cut() {
 	e := &transport.Ending{Reason: transport.ReasonServerShutdown}
+	n.streams.close()
 	n.routes.refuse(e)
 	for _, r := range n.routes.everyone() {
 		r.Cut(e)

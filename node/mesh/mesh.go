@@ -65,6 +65,7 @@ type Mesh struct {
 	members   members
 	peerLog   peerLog
 	asks      asks
+	streams   streams
 }
 
 // New returns a mesh whose routes are sessions of b. Without a cluster port it has no peers, and need not be started.
@@ -89,6 +90,8 @@ func New(b *pubsub.Broker, host Host, o Options) (*Mesh, error) {
 	}
 	n.opts.Store(&o)
 	n.routes.init()
+	n.streams.init()
+	n.streams.register(gossipWord, admitGossip)
 	n.cluster.init(o.Cluster.Name)
 	n.targets.init(o.Cluster.ConnectRetries, n.wakeDialer)
 	n.readiness.init(n)

@@ -61,6 +61,11 @@ func (n *Mesh) reloadCluster(ctx context.Context, old, opts *ClusterOptions) {
 			r.End(&transport.Ending{Reason: transport.ReasonAuthFailure})
 		}
 	}
+	for _, s := range n.streams.list() {
+		if s.isRevoked(opts) {
+			s.Close()
+		}
+	}
 	c := n.members.cluster.Load()
 	if c == nil {
 		return

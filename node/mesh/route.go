@@ -69,11 +69,14 @@ func (r *route) begin() {
 	go func() {
 		defer r.mesh.engine.Goroutines.Done() // routes.add has counted it
 		r.Serve(func() error {
-			err := r.encrypt()
-			if err == nil {
-				r.greet()
+			if err := r.encrypt(); err != nil {
+				return err
 			}
-			return err
+			r.greet()
+			if r.attempt != nil {
+				return nil
+			}
+			return r.awaitFirstLine()
 		})
 	}()
 }
@@ -143,10 +146,8 @@ func (r *route) Inspect(b []byte) error {
 	if r.attempt != nil || r.admitted {
 		return nil
 	}
-	if gossip, err := beginsGossip(b); err != nil {
+	if err := r.acceptStream(b); err != nil {
 		return err
-	} else if gossip {
-		return pubsub.HandOver(r.handOver)
 	}
 	if transport.StartsTLS(b) {
 		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("it wants TLS, which --cluster does not have here")}

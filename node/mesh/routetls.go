@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"shoal/membership"
 	"shoal/node/auth"
@@ -33,25 +32,6 @@ func (r *route) encrypt() error {
 		return r.Ending() // a reload came during the handshake
 	}
 	return nil
-}
-
-// encryptGossip is encrypt for a stream of gossip that was dialled.
-func (n *Mesh) encryptGossip(nc net.Conn, addr string, deadline time.Time) (net.Conn, error) {
-	t := n.options().Cluster.TLS
-	if t == nil {
-		return nc, nil
-	}
-	if last := time.Now().Add(t.HandshakeTimeout()); last.Before(deadline) {
-		deadline = last
-	}
-	if err := nc.SetDeadline(deadline); err != nil {
-		return nil, err
-	}
-	s, err := n.engine.ClientTLS(nc, t, n.dialConfig(t, addr))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", addr, err)
-	}
-	return s, nil
 }
 
 // dialConfig returns the settings for a connection to a server of the cluster. Where only the IP address
@@ -117,17 +97,6 @@ func (o *ClusterOptions) recognize(cert *x509.Certificate) bool {
 	return o.TLS.CheckKnownURLs && slices.ContainsFunc(o.hostNames(), func(name string) bool { return cert.VerifyHostname(name) == nil })
 }
 
-// belongsByCertificate reports whether a server that was dialled may belong to the cluster as far as its
-// certificate says: if that decides who may connect, it decides as well who may be led here by gossip.
-func (r *route) belongsByCertificate() bool {
-	own := &r.mesh.options().Cluster
-	if !own.certificateDecides() || own.TLS.Config().InsecureSkipVerify {
-		return true
-	}
-	state := r.TLS()
-	return state != nil && len(state.PeerCertificates) > 0 && own.recognize(state.PeerCertificates[0])
-}
-
 // hostNames returns the names, rather than IP addresses, by which servers of the cluster are configured.
 func (o *ClusterOptions) hostNames() []string {
 	var names []string
@@ -147,8 +116,7 @@ func (o *ClusterOptions) hostNames() []string {
 
 // binding returns what is the same on both sides of an encrypted connection, and nowhere else. It is empty
 // if the connection is not encrypted.
-func (r *route) binding() (string, error) {
-	state := r.TLS()
+func tlsBinding(state *tls.ConnectionState) (string, error) {
 	if state == nil {
 		return "", nil
 	}

@@ -163,11 +163,11 @@ func TestProofTLS(t *testing.T) {
 	nodes = append(nodes, startPeer(t, "b", cluster, nodes))
 	waitForMesh(t, nodes)
 	ours, theirs := nodes[0].routes.list()[0], nodes[1].routes.list()[0]
-	a, err := ours.binding()
+	a, err := tlsBinding(ours.TLS())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err := theirs.binding(); err != nil || a != b || a == "" {
+	if b, err := tlsBinding(theirs.TLS()); err != nil || a != b || a == "" {
 		t.Errorf("the sides bind their proofs to %q and %q, %v", a, b, err)
 	}
 }

@@ -29,7 +29,8 @@ var contained = []string{
 	"transport/codec.go", "transport/tls.go", "transport/close.go", "pubsub/reader.go", "mesh/compression.go", "pubsub/conclude.go",
 	"clients/proxyprotocol.go", "clients/tls.go", "mesh/routetls.go", "clients/accept.go", "pubsub/panics.go",
 	// what it asks for
-	"pubsub/client.go", "pubsub/reserved.go", "pubsub/route.go", "clients/client.go", "clients/browser.go", "mesh/route.go", "mesh/handshake.go", "mesh/challenge.go", "mesh/duplicate.go", "mesh/names.go", "mesh/gossip.go", "pubsub/remote.go",
+	"pubsub/client.go", "pubsub/reserved.go", "pubsub/route.go", "clients/client.go", "clients/browser.go", "mesh/route.go", "mesh/handshake.go", "mesh/challenge.go", "mesh/duplicate.go", "mesh/names.go",
+	"mesh/streamaccept.go", "mesh/credentials.go", "mesh/gossip.go", "pubsub/remote.go",
 	"pubsub/publish.go", "pubsub/push.go", "pubsub/forward.go", "pubsub/terms.go", "pubsub/systemimports.go", "pubsub/requestinfo.go",
 	"pubsub/headers.go", "pubsub/messagetrace.go", "pubsub/tracepublish.go", "pubsub/tracedeliver.go", "pubsub/traceparent.go",
 	// who gets a message

@@ -269,3 +269,6 @@ func (s *tlsStream) unsentBytes() []byte {
 	defer s.mu.Unlock()
 	return s.unsent
 }
+
+// ConnectionState is [tls.Conn.ConnectionState], for callers of [Engine.ClientTLS].
+func (s *tlsStream) ConnectionState() tls.ConnectionState { return s.tls.ConnectionState() }
