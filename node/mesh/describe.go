@@ -64,20 +64,20 @@ func (n *Mesh) Routes(withInterest bool) []RouteInfo {
 }
 
 func (r *route) describe() RouteInfo {
-	s := r.State()
-	peer := r.peer()
+	s := r.state(pubsub.RouteState{SessionState: r.State(), Scope: r.Scope()})
+	peer := &s.Info
 	ip, port := r.address()
 	info := RouteInfo{
-		ID:            r.ID,
+		ID:            s.ID,
 		RemoteID:      peer.ID,
 		RemoteName:    nameIn(peer),
 		Shoal:         isShoal(peer),
 		Version:       peer.Version,
-		Solicited:     r.attempt != nil,
-		Configured:    r.attempt != nil && r.attempt.configured,
+		Solicited:     s.Dialed != "",
+		Configured:    s.Configured,
 		IP:            ip,
 		Port:          port,
-		Start:         r.Start,
+		Start:         s.Start,
 		Silent:        earlier(r.mesh.peerLog.silentSince(peer.ID), r.mesh.members.missing.from(peer.ID, r.mesh.id)),
 		RTT:           s.RTT,
 		Pending:       s.Pending,
@@ -86,11 +86,11 @@ func (r *route) describe() RouteInfo {
 		OutMsgs:       s.OutMsgs,
 		OutBytes:      s.OutBytes,
 		Subscriptions: s.NumSubscriptions,
-		Account:       r.Scope().Account,
-		Compression:   r.compression,
+		Account:       s.Scope.Account,
+		Compression:   s.Compression,
 		Import:        peer.Import,
 		Export:        peer.Export,
-		Synchronized:  r.synced.Load(),
+		Synchronized:  s.Synchronized,
 		LastActivity:  time.Unix(0, s.LastActive),
 	}
 	if tellsAge(peer) {

@@ -122,6 +122,11 @@ func (n *Mesh) registered(r *route) {
 			r.SendLine(other.news().Append(nil))
 		}
 	}
+	n.rememberPeer(r)
+}
+
+// rememberPeer passes the addresses of a connected peer to gossip, the dialer and the host.
+func (n *Mesh) rememberPeer(r *route) {
 	addr := r.hostport()
 	if c := n.members.cluster.Load(); c != nil && r.isShoal && r.peer().Shoal.Gossip == membership.Version && n.members.reaches(addr) {
 		// Nodes that know each other by routes alone gossip all the same.
@@ -133,16 +138,11 @@ func (n *Mesh) registered(r *route) {
 
 // news returns what others are told of the peer.
 func (r *route) news() *wire.ServerInfo {
-	news := *r.peer()
+	news := withoutProof(r.peer())
 	news.IP = r.url()
 	news.GossipMode = gossipStop
 	// These are about the connection.
-	news.Nonce, news.RouteAccount, news.RoutePoolIdx = "", "", 0
-	if news.Shoal != nil {
-		shoal := *news.Shoal
-		shoal.Nonce, shoal.Proof = "", ""
-		news.Shoal = &shoal
-	}
+	news.RouteAccount, news.RoutePoolIdx = "", 0
 	return &news
 }
 

@@ -95,10 +95,13 @@ func newMesh(t testing.TB, o Options, accounts ...pubsub.AccountOptions) *Mesh {
 var testKey = sync.OnceValue(func() []byte { return new(secrets).key("u", "opensesame") })
 
 // start runs a mesh as a node does, until the test ends.
-func start(t testing.TB, n *Mesh) (err error) {
+func start(t testing.TB, n *Mesh, afterListen ...func()) (err error) {
 	h := hostOf(n)
 	if err := n.Listen(h.running); err != nil {
 		return err
+	}
+	for _, f := range afterListen {
+		f()
 	}
 	alarms, stopAlarms := context.WithCancel(context.Background())
 	n.engine.Goroutines.Go(func() { n.engine.Alarms.Run(alarms) })

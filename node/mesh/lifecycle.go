@@ -24,6 +24,15 @@ func (n *Mesh) Listen(ctx context.Context) error {
 		return fmt.Errorf("listen on %s: %w", addr, err)
 	}
 	n.listener = l
+	n.routeHost, n.routePort = o.Host, n.listener.Addr().(*net.TCPAddr).Port
+	if o.Advertise != "" {
+		host, port, _ := transport.SplitAdvertised(o.Advertise) // was validated
+		n.routeHost = host
+		if port != 0 {
+			n.routePort = port
+		}
+	}
+	n.members.sealed = !o.NoGossip && len(n.gossipKeys(o)) > 0
 	return nil
 }
 
@@ -31,14 +40,6 @@ func (n *Mesh) Listen(ctx context.Context) error {
 // the peers, so that the first message of the first client reaches all subscribers.
 func (n *Mesh) Start(running context.Context) error {
 	opts := &n.options().Cluster
-	n.routeHost, n.routePort = opts.Host, n.listener.Addr().(*net.TCPAddr).Port
-	if opts.Advertise != "" {
-		host, port, _ := transport.SplitAdvertised(opts.Advertise) // was validated
-		n.routeHost = host
-		if port != 0 {
-			n.routePort = port
-		}
-	}
 	n.asks.start(running)
 	if name, fixed := n.cluster.get(); fixed {
 		n.log.Info("Cluster name is " + name)
@@ -61,6 +62,9 @@ func (n *Mesh) Start(running context.Context) error {
 		default:
 			n.log.Warn("This node does not gossip", "error", err)
 		}
+	}
+	for _, r := range n.routes.list() {
+		n.rememberPeer(r) // gossip does not know restored routes yet
 	}
 	if text := n.openPort(n.listener.Addr().(*net.TCPAddr)); text != "" {
 		n.log.Warn(text)

@@ -42,7 +42,6 @@ func (m *members) start(ctx context.Context) error {
 		return err
 	}
 	keys := n.gossipKeys(opts)
-	m.sealed = len(keys) > 0
 	host := opts.Host
 	if len(keys) == 0 && !opts.InsecureGossip && !advertise.Addr().IsLoopback() {
 		m.local = true

@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"time"
 
@@ -87,73 +86,6 @@ func (r *route) place() error {
 
 func refusal(text string) error {
 	return &transport.Ending{Reason: transport.ReasonProtocol, Text: text}
-}
-
-// fillPool has the connections of a pool dialled, of which r is the first that this node has made.
-func (t *routes) fillPool(r *route) {
-	size := poolSize(r.mesh.options().Cluster.PoolSize, r.peer().RoutePoolSize)
-	if size == 0 || r.attempt == nil {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	l := t.links[r.peer().ID]
-	if l == nil {
-		return
-	}
-	if l.pool == nil {
-		l.pool = &pool{attempt: *r.attempt, size: size, dialing: make(map[int]bool)}
-		l.pool.attempt.id = r.peer().ID
-	}
-	l.pool.failures = 0
-	l.pool.next = time.Time{}
-}
-
-// due returns the connections of pools that are to be dialled now, and when to ask again. A pool is
-// filled one by one: the next is dialled when the last is registered.
-func (t *routes) due(now time.Time) (list []attempt, next time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, l := range t.links {
-		p := l.pool
-		if p == nil || len(p.dialing) > 0 {
-			continue
-		}
-		for index := range p.size {
-			if l.routes[strconv.Itoa(index)] != nil {
-				continue
-			}
-			if p.next.After(now) {
-				next = earlier(next, p.next)
-				break
-			}
-			p.dialing[index] = true
-			a := p.attempt
-			a.pooled, a.poolIndex = true, index
-			list = append(list, a)
-			break
-		}
-	}
-	return list, next
-}
-
-// poolDialed notes the outcome of dialling a connection of a pool.
-func (t *routes) poolDialed(id string, index int, ok bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	l := t.links[id]
-	if l == nil || l.pool == nil {
-		return
-	}
-	p := l.pool
-	delete(p.dialing, index)
-	if ok {
-		p.failures = 0
-		return
-	}
-	p.failures = min(p.failures+1, 6)
-	wait := minBackoff << p.failures
-	p.next = time.Now().Add(wait + rand.N(wait/5))
 }
 
 // acknowledge answers a peer that gives an account a connection of its own.

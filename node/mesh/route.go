@@ -43,6 +43,7 @@ type route struct {
 
 	remote     atomic.Pointer[wire.ServerInfo] // the last INFO of the other side, nil before the first
 	registered atomic.Bool
+	detaching  atomic.Bool
 	synced     atomic.Bool // all interest of the other side is known
 	leaving    atomic.Bool // the other side has said that it goes
 
@@ -66,18 +67,23 @@ func (n *Mesh) newRoute(nc net.Conn, a *attempt) *route {
 
 // begin starts the goroutine of a route.
 func (r *route) begin() {
+	r.serve(func() error {
+		if err := r.encrypt(); err != nil {
+			return err
+		}
+		r.greet()
+		if r.attempt != nil {
+			return nil
+		}
+		return r.awaitFirstLine()
+	})
+}
+
+// serve starts the reader, which routes.add has counted.
+func (r *route) serve(handshake func() error) {
 	go func() {
-		defer r.mesh.engine.Goroutines.Done() // routes.add has counted it
-		r.Serve(func() error {
-			if err := r.encrypt(); err != nil {
-				return err
-			}
-			r.greet()
-			if r.attempt != nil {
-				return nil
-			}
-			return r.awaitFirstLine()
-		})
+		defer r.mesh.engine.Goroutines.Done()
+		r.Serve(handshake)
 	}()
 }
 
@@ -199,6 +205,9 @@ func (r *route) Closed(e *transport.Ending, _ int) {
 	n.engine.Alarms.Cancel(&r.handshake)
 	n.engine.Alarms.Cancel(&r.probing.alarm)
 	r.newcomer.Leave()
+	if e.Reason == transport.ReasonDetached {
+		return // Mesh.Detach removes the route
+	}
 	n.routes.remove(r)
 	r.LogClosed("Router", r.levelOfEnd(e.Reason.Level(), e))
 }

@@ -1,0 +1,193 @@
+package mesh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"shoal/node/pubsub"
+	"shoal/node/transport"
+	"shoal/wire"
+)
+
+// State describes a registered route as plain data, without secrets.
+type State struct {
+	pubsub.RouteState
+
+	// ServerID is the ID of this server, as the peer knows it.
+	ServerID string
+	// ClusterName is the agreed name of the cluster. ClusterConfigured is false if it is generated.
+	ClusterName       string
+	ClusterConfigured bool
+	// Info is the last INFO of the peer, without nonce and proof.
+	Info wire.ServerInfo
+	// Compression is the agreed mode.
+	Compression string
+	// Synchronized is true once the peer's initial interest has arrived. Leaving is true once it has said goodbye.
+	Synchronized, Leaving bool
+
+	// Dialed is the host:port that this server dialed, or empty if it accepted the route.
+	Dialed string
+	// Configured is true if the address comes from the configuration, and Vouched if a peer announced it.
+	Configured, Vouched bool
+	// GossipMode is the gossip_mode that this server sent when it dialed.
+	GossipMode int
+}
+
+// Validate returns an error that names the first field with which the route cannot be restored.
+func (s *State) Validate() error {
+	if err := s.RouteState.Validate(); err != nil {
+		return err
+	}
+	var problem string
+	switch _, _, addrErr := net.SplitHostPort(s.Dialed); {
+	case s.ServerID == "":
+		problem = "ServerID is missing"
+	case s.ClusterName == "":
+		problem = "ClusterName is missing"
+	case s.Info.ID == "" || s.Info.ID == s.ServerID:
+		problem = "Info.ID is missing or equals ServerID"
+	case s.Compression != CompressionOff:
+		problem = `Compression is not "off"`
+	case addrErr != nil && (s.Dialed != "" || s.Configured || s.Vouched):
+		problem = "Dialed is not host:port"
+	case s.Scope.Index >= max(1, s.Scope.Size, s.Info.RoutePoolSize):
+		problem = "Scope.Index is outside the pool"
+	case s.GossipMode < gossipDefault || s.GossipMode > gossipForce:
+		problem = "GossipMode is unknown"
+	default:
+		return nil
+	}
+	return errors.New("mesh: invalid state: " + problem)
+}
+
+// state adds the mesh's part to the state of the session. Any goroutine may call it for a registered route.
+func (r *route) state(session pubsub.RouteState) State {
+	s := State{
+		RouteState:   session,
+		ServerID:     r.mesh.id,
+		Info:         withoutProof(r.peer()),
+		Compression:  r.compression,
+		Synchronized: r.synced.Load(),
+		Leaving:      r.leaving.Load(),
+	}
+	s.ClusterName, s.ClusterConfigured = r.mesh.cluster.get()
+	if a := r.attempt; a != nil {
+		s.Dialed, s.Configured, s.Vouched, s.GossipMode = a.addr, a.configured, a.vouched, a.mode
+	}
+	return s
+}
+
+// withoutProof returns a copy of info without nonces and proof.
+func withoutProof(info *wire.ServerInfo) wire.ServerInfo {
+	c := *info
+	c.Nonce = ""
+	if c.Shoal != nil {
+		c.Shoal = new(*c.Shoal)
+		c.Shoal.Nonce, c.Shoal.Proof = "", ""
+	}
+	return c
+}
+
+// Detach takes the route with the given [RouteInfo.ID] out of the mesh, and returns its open socket and its state for
+// [Mesh.Restore]. The mesh does not dial a replacement, because the peer still has the route.
+//
+// A compressed route cannot be detached, and stays connected. For other errors see [pubsub.Route.Detach].
+func (n *Mesh) Detach(ctx context.Context, id uint64) (net.Conn, State, error) {
+	routes := n.routes.registered()
+	i := slices.IndexFunc(routes, func(r *route) bool { return r.ID == id })
+	if i < 0 || routes[i].detaching.Swap(true) {
+		return nil, State{}, fmt.Errorf("mesh: there is no route %d", id)
+	}
+	r := routes[i]
+	nc, session, err := r.Detach(ctx)
+	if err != nil {
+		if e := r.Ending(); e != nil && e.Reason == transport.ReasonDetached {
+			n.routes.remove(r) // the route is lost
+		}
+		r.detaching.Store(false)
+		return nil, State{}, err
+	}
+	n.routes.dropPool(r.peer().ID)
+	n.routes.unregister(r)
+	n.routes.forget(r)
+	n.host.PeersChanged()
+	return nc, r.state(session), nil
+}
+
+// Restore continues a detached route on nc. The mesh must have the same server ID. Call it between Listen and Start,
+// so that the mesh does not dial the peer first. It also works later.
+//
+// After an error nc is untouched, unless a shutdown or another route to the peer came during the call: then it is closed.
+func (n *Mesh) Restore(nc net.Conn, s State) error {
+	if err := s.Validate(); err != nil {
+		return err
+	}
+	r := n.routeFrom(&s)
+	errTaken := fmt.Errorf("mesh: cannot restore route %d: there is a route with the same Info.ID and Scope", s.ID)
+	switch _, _, nameErr := n.cluster.preview(s.ClusterName, s.ClusterConfigured, true); {
+	case n.listener == nil || n.routes.isClosed():
+		return fmt.Errorf("mesh: cannot restore route %d: the cluster port is not open", s.ID)
+	case s.ServerID != n.id:
+		return fmt.Errorf("mesh: cannot restore route %d: ServerID is that of another server", s.ID)
+	case nameErr != nil:
+		return fmt.Errorf("mesh: cannot restore route %d: ClusterName %q is that of another cluster", s.ID, s.ClusterName)
+	case n.routes.inSlot(s.Info.ID, r.slot) != nil:
+		return errTaken
+	}
+	if err := r.Restore(n.broker, nc, r, s.RouteState); err != nil {
+		return err
+	}
+	if !n.routes.add(r) {
+		r.discard()
+		return fmt.Errorf("mesh: cannot restore route %d: %w", s.ID, net.ErrClosed)
+	}
+	defer r.serve(nil)
+	if _, old := n.routes.register(r); old != nil {
+		r.Cut(&transport.Ending{Reason: transport.ReasonDuplicateRoute})
+		return errTaken
+	}
+	n.cluster.restore(s.ClusterName, s.ClusterConfigured, len(n.routes.registered()) == 1)
+	n.resume(r)
+	return nil
+}
+
+// routeFrom returns a route as it is after the handshake, still without its session.
+func (n *Mesh) routeFrom(s *State) *route {
+	r := &route{mesh: n, admitted: true, isShoal: isShoal(&s.Info), compression: s.Compression}
+	r.slot = cmp.Or(s.Scope.Account, strconv.Itoa(s.Scope.Index))
+	r.ping.Fire, r.probing.alarm.Fire = r.checkPing, r.checkProbe
+	r.remote.Store(new(withoutProof(&s.Info)))
+	r.registered.Store(true)
+	r.synced.Store(s.Synchronized)
+	r.leaving.Store(s.Leaving)
+	if s.Dialed == "" {
+		return r
+	}
+	r.attempt = &attempt{poolIndex: s.Scope.Index, target: target{addr: s.Dialed, id: s.Info.ID, mode: s.GossipMode,
+		configured: s.Configured, vouched: s.Vouched, foreign: s.Vouched && needsPassword(&s.Info)}}
+	for _, u := range n.options().Cluster.Routes {
+		if routeAddress(u) == s.Dialed {
+			r.attempt.url = u // the password is not part of the state
+		}
+	}
+	return r
+}
+
+// resume starts the pings of a restored route, and reports it to the dialer and the host. The peers know it already.
+func (n *Mesh) resume(r *route) {
+	now, id := time.Now(), r.peer().ID
+	n.engine.Alarms.Set(&r.ping, now.Add(n.options().FirstPing))
+	n.targets.connected(id)
+	if a := r.attempt; a != nil {
+		n.targets.note(now, id, a.addr, a.mode, a.foreign, a.vouched)
+		n.routes.fillPool(r)
+	}
+	n.peerLog.wake()
+	n.rememberPeer(r)
+}

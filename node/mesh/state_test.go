@@ -1,0 +1,174 @@
+package mesh
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"reflect"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"shoal/node/auth"
+	"shoal/node/pubsub"
+	"shoal/node/transport"
+	"shoal/wire/wiretest"
+)
+
+// detachRoute detaches the oldest route and passes its state through JSON.
+func detachRoute(t *testing.T, n *Mesh) (net.Conn, State) {
+	t.Helper()
+	nc, s, err := n.Detach(t.Context(), n.Routes(false)[0].ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := json.Marshal(s)
+	if err != nil || regexp.MustCompile(`opensesame|"nonce"|"proof"`).Match(text) {
+		t.Fatalf("the state is %s, %v", text, err)
+	}
+	var decoded State
+	if err := pubsub.DecodeState(text, &decoded); err != nil {
+		t.Fatal(err)
+	}
+	return nc, decoded
+}
+
+// replaceMesh moves all routes to a new mesh with the same ID, and stops the old mesh.
+func replaceMesh(t *testing.T, old *Mesh) *Mesh {
+	t.Helper()
+	next := newMesh(t, *old.options())
+	if err := start(t, next, func() {
+		for range old.Routes(false) {
+			if err := next.Restore(detachRoute(t, old)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := shutdown(old); err != nil {
+		t.Fatal(err)
+	}
+	return next
+}
+
+func TestRestoreWithinMessage(t *testing.T) {
+	o := ClusterOptions{Name: "C", Permissions: &RoutePermissions{Export: auth.SubjectRules{Deny: []string{"p.no"}}}}
+	n := startPeer(t, "n", o, nil)
+	p := joinRoute(t, n, "X")
+	p.Send("RS+ $G p.* q 3\r\nRMSG $G x 2\r\nhi\r\nPING\r\nRMSG $G in 5\r\nhe")
+	p.Want("PONG\r\n")
+	before := n.Routes(true)[0]
+	n = replaceMesh(t, n)
+	defer p.Conn.Close() // or the shutdown of the new mesh waits for it
+	after := n.Routes(true)[0]
+	if !after.Start.Equal(before.Start) || after.InMsgs != 1 {
+		t.Errorf("got %+v", after)
+	}
+	after.Start, after.LastActivity = before.Start, before.LastActivity
+	if !reflect.DeepEqual(after, before) {
+		t.Errorf("got %+v, want %+v", after, before)
+	}
+	c := dial(t, n, wiretest.ConnectQuiet+"SUB in 1\r\n")
+	p.Want("RS+ $G in\r\n")
+	p.Send("llo\r\n")
+	c.Want(wiretest.Msg("in", "1", "hello"))
+	c.Send("PUB p.no 0\r\n\r\nPUB p.yes 0\r\n\r\n")
+	p.Want("RMSG $G p.yes | q 0\r\n\r\n")
+	p.Sync()
+}
+
+// TestRestoreBothEnds replaces first the dialer and then the listener. The connections stay the same.
+func TestRestoreBothEnds(t *testing.T) {
+	p := newPKI(t)
+	for name, o := range map[string]ClusterOptions{
+		"generated name": {},
+		"pool":           {User: "u", Password: "opensesame", PoolSize: 3},
+		"TLS":            {TLS: p.mutual(p.server, nil)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := startPeer(t, "a", o, nil)
+			b := startPeer(t, "b", o, []*Mesh{a})
+			describe := func() (list []string) {
+				for _, n := range []*Mesh{a, b} {
+					cluster, _ := n.ClusterName()
+					for _, r := range n.Routes(false) {
+						if r.Synchronized {
+							list = append(list, fmt.Sprint(r.ID, r.Start.UnixNano(), r.Solicited, r.Configured, cluster))
+						}
+					}
+				}
+				return list
+			}
+			wiretest.Eventually(t, "all routes are up", func() bool { return len(describe()) == 2*max(1, o.PoolSize) })
+			before := describe()
+			b = replaceMesh(t, b)
+			a = replaceMesh(t, a)
+			nodes := []*Mesh{a, b}
+			wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
+			if err := a.Request(t.Context(), b.id, verbFigures, nil, nil); err != nil {
+				t.Error(err)
+			}
+			if after := describe(); !slices.Equal(after, before) {
+				t.Errorf("got %q, want %q", after, before)
+			}
+		})
+	}
+}
+
+func TestRestoredRouteIsRedialed(t *testing.T) {
+	a, b := startEchoPair(t, secretCluster())
+	b = replaceMesh(t, b)
+	lost := b.routes.list()[0]
+	lost.Cut(&transport.Ending{Reason: transport.ReasonRouteRemoved})
+	wiretest.Eventually(t, "there is a new route", func() bool {
+		r := b.routes.inSlot(a.id, soleSlot)
+		return r != nil && r != lost
+	})
+}
+
+func TestRestoreNamesInvalidField(t *testing.T) {
+	n := startLone(t)
+	p := joinRoute(t, n, "X")
+	nc, good := detachRoute(t, n)
+	joinRoute(t, n, "Y")
+	for want, spoil := range map[string]func(*State){
+		"Start":               func(s *State) { s.Start = time.Time{} },
+		"ServerID is missing": func(s *State) { s.ServerID = "" },
+		"ServerID is that":    func(s *State) { s.ServerID = "other" },
+		"ClusterName is":      func(s *State) { s.ClusterName = "" },
+		`ClusterName "D"`:     func(s *State) { s.ClusterName = "D" },
+		"Info.ID is missing":  func(s *State) { s.Info.ID = "" },
+		"same Info.ID":        func(s *State) { s.Info.ID = "Y" },
+		"Compression":         func(s *State) { s.Compression = CompressionFast },
+		"Dialed":              func(s *State) { s.Configured = true },
+		"Scope.Index":         func(s *State) { s.Scope.Index = 1 },
+		"GossipMode":          func(s *State) { s.GossipMode = 9 },
+	} {
+		s := good
+		spoil(&s)
+		wantError(t, n.Restore(nc, s), want)
+		if len(n.routes.everyone()) != 1 {
+			t.Fatalf("%s: a connection is left", want)
+		}
+	}
+	if err := n.Restore(nc, good); err != nil {
+		t.Fatal(err)
+	}
+	p.Sync()
+}
+
+func TestDetachErrors(t *testing.T) {
+	a, b := startEchoPair(t, ClusterOptions{Compression: CompressionFast})
+	id := a.Routes(false)[0].ID
+	for id, want := range map[uint64]string{id: "compressed", id + 100: "no route"} {
+		_, _, err := a.Detach(t.Context(), id)
+		wantError(t, err, want)
+	}
+	nodes := []*Mesh{a, b}
+	wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
+	if a.Routes(false)[0].ID != id {
+		t.Error("the route was replaced")
+	}
+}
