@@ -12,14 +12,14 @@ import (
 func TestAlive(t *testing.T) {
 	n := startNode(t, Options{Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	dial(t, n, "PING\r\n")
-	wiretest.Eventually(t, "it is accepted", func() bool { return n.clients.Stats().Connections == 1 })
+	wiretest.Eventually(t, "the client is accepted", func() bool { return n.clients.Stats().Connections == 1 })
 	alive := func(within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
 		return n.Alive(ctx)
 	}
 	if err := alive(wiretest.Timeout); err != nil {
-		t.Errorf("a node that works: %v", err)
+		t.Errorf("running node: %v", err)
 	}
 
 	// The alarm goroutine is blocked, as it would be by a lock that is never released.
@@ -31,10 +31,10 @@ func TestAlive(t *testing.T) {
 	err := alive(50 * time.Millisecond)
 	close(release)
 	if err == nil {
-		t.Error("a node with blocked alarms passes for alive")
+		t.Error("a node with blocked alarms is reported alive")
 	}
 	if err := alive(wiretest.Timeout); err != nil {
-		t.Errorf("a node that goes on: %v", err)
+		t.Errorf("unblocked node: %v", err)
 	}
 
 	if err := n.Shutdown(t.Context()); err != nil {

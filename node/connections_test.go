@@ -14,12 +14,12 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// named is a CONNECT of a client with a name.
-func named(name string) string {
+// connectNamed returns a CONNECT that uses name as both client name and user.
+func connectNamed(name string) string {
 	return fmt.Sprintf(`CONNECT {"verbose":false,"name":%q,"lang":"test","version":"1.2","user":%q,"pass":"x"}`, name, name) + "\r\n"
 }
 
-func ids(page []Connection) (names string) {
+func clientNames(page []Connection) (names string) {
 	for _, c := range page {
 		names += c.Name + " "
 	}
@@ -37,14 +37,14 @@ func TestConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := startNode(t, Options{Authenticator: a, Accounts: []AccountOptions{{Name: "ONE"}, {Name: "TWO"}}})
-	one := dial(t, n, named("a")+"SUB x.* 10\r\nSUB y q 9\r\nPING\r\n")
+	one := dial(t, n, connectNamed("a")+"SUB x.* 10\r\nSUB y q 9\r\nPING\r\n")
 	one.Want("PONG\r\n")
-	two := dial(t, n, named("b")+"PUB x.1 2\r\nhi\r\nPUB x.2 3\r\nyou\r\nPING\r\n")
+	two := dial(t, n, connectNamed("b")+"PUB x.1 2\r\nhi\r\nPUB x.2 3\r\nyou\r\nPING\r\n")
 	two.Want("PONG\r\n")
-	three := dial(t, n, named("c")+"SUB z 1\r\nPUB z 4\r\nback\r\nPING\r\n")
+	three := dial(t, n, connectNamed("c")+"SUB z 1\r\nPUB z 4\r\nback\r\nPING\r\n")
 	three.Want("MSG z 1 4\r\nback\r\nPONG\r\n")
 	one.Want("MSG x.1 10 2\r\nhi\r\nMSG x.2 10 3\r\nyou\r\n")
-	wiretest.Eventually(t, "what was sent is counted", func() bool { return n.Stats().InMsgs == 3 })
+	wiretest.Eventually(t, "all messages are counted", func() bool { return n.Stats().InMsgs == 3 })
 
 	for _, c := range []struct {
 		query ConnectionQuery
@@ -69,7 +69,7 @@ func TestConnections(t *testing.T) {
 		{ConnectionQuery{State: ConnectionAny, Sort: "idle", Account: "TWO"}, "c", 1},
 	} {
 		page, total := n.Connections(c.query)
-		if got := ids(page); got != c.want || total != c.total {
+		if got := clientNames(page); got != c.want || total != c.total {
 			t.Errorf("%+v: got %q of %d, want %q of %d", c.query, got, total, c.want, c.total)
 		}
 	}
@@ -78,7 +78,7 @@ func TestConnections(t *testing.T) {
 	v := page[0]
 	if v.IP != "127.0.0.1" || v.Port == 0 || v.Lang != "test" || v.Version != "1.2" || v.Account != "ONE" || v.User != "a" ||
 		v.OutMsgs != 2 || v.OutBytes != 5 || v.Subscriptions != 2 || v.RTT <= 0 || !v.Stop.IsZero() {
-		t.Errorf("the first is %+v", v)
+		t.Errorf("first connection = %+v", v)
 	}
 	want := []Subscription{
 		{Account: "ONE", Subject: "y", Queue: "q", SID: "9", Connection: v.ID},
@@ -88,25 +88,25 @@ func TestConnections(t *testing.T) {
 		t.Errorf("its subscriptions are %+v, want %+v", v.Subscribed, want)
 	}
 	if page, total := n.Connections(ConnectionQuery{ID: v.ID + 1}); total != 1 || page[0].Name != "b" {
-		t.Errorf("the next one is %+v", page)
+		t.Errorf("second connection = %+v", page)
 	}
 
 	one.Conn.Close()
-	wiretest.Eventually(t, "it is remembered", func() bool {
+	wiretest.Eventually(t, "the closed connection is listed", func() bool {
 		_, total := n.Connections(ConnectionQuery{State: ConnectionClosed})
 		return total == 1
 	})
 	page, _ = n.Connections(ConnectionQuery{State: ConnectionAny, Sort: "reason"})
-	if got := ids(page); got != "b c a" {
-		t.Errorf("by reason they are %q", got)
+	if got := clientNames(page); got != "b c a" {
+		t.Errorf("sorted by reason: %q", got)
 	}
 	gone := page[2]
 	if gone.Reason != "Client Closed" || gone.Stop.Before(gone.Start) || gone.Subscriptions != 2 || gone.OutMsgs != 2 ||
 		gone.User != "a" || gone.IP != "127.0.0.1" {
-		t.Errorf("what is remembered is %+v", gone)
+		t.Errorf("closed connection = %+v", gone)
 	}
 	if page, _ := n.Connections(ConnectionQuery{State: ConnectionAny, ID: gone.ID}); len(page) != 1 {
-		t.Errorf("by its number it is %+v", page)
+		t.Errorf("lookup by ID = %+v", page)
 	}
 	accounts := n.Accounts()
 	i := slices.IndexFunc(accounts, func(a AccountInfo) bool { return a.Name == "ONE" })
@@ -115,7 +115,7 @@ func TestConnections(t *testing.T) {
 	}
 }
 
-func TestConnectionsClosedFor(t *testing.T) {
+func TestCloseReasons(t *testing.T) {
 	a, err := auth.New(auth.Config{Token: "secret"})
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func TestConnectionsClosedFor(t *testing.T) {
 	last("Protocol Violation")
 	page, _ := n.Connections(ConnectionQuery{State: ConnectionClosed, Sort: "stop", Limit: 1})
 	if page[0].User != "[REDACTED]" || len(page[0].Name) != 128 {
-		t.Errorf("the one with the token is %+v", page[0])
+		t.Errorf("connection with token = %+v", page[0])
 	}
 	dial(t, n, good+"SUB "+strings.Repeat("s", 600)+"\r\n")
 	last("Maximum Control Line Exceeded")
@@ -174,7 +174,7 @@ func TestSubscriptions(t *testing.T) {
 	}
 	page, _ := n.Subscriptions(SubscriptionQuery{Subject: "c"})
 	if page[0].Max != 5 || page[0].Connection == 0 {
-		t.Errorf("the limited one is %+v", page[0])
+		t.Errorf("limited subscription = %+v", page[0])
 	}
 	one.Send("UNSUB 1\r\nPUB a.b 0\r\n\r\nPUB a.b 0\r\n\r\nPUB a.b 0\r\n\r\nPING\r\n")
 	one.Want(strings.Repeat("MSG a.b 2 0\r\n\r\n", 3) + "PONG\r\n")
@@ -183,7 +183,7 @@ func TestSubscriptions(t *testing.T) {
 	}
 }
 
-func TestTally(t *testing.T) {
+func TestDeliveryHistograms(t *testing.T) {
 	n := startNode(t, Options{})
 	all := make([]*wiretest.Conn, 3)
 	for i := range all {
@@ -212,8 +212,8 @@ func TestTally(t *testing.T) {
 	})
 }
 
-// TestConnectionsWhileTheyChange looks at everything while clients come, send and go. The race detector is the
-// one to complain.
+// TestConnectionsWhileTheyChange reads all reports while clients connect, publish and disconnect. It relies
+// on the race detector.
 func TestConnectionsWhileTheyChange(t *testing.T) {
 	n := startNode(t, Options{MaxClosedClients: 50})
 	const clients, rounds = 4, 25
@@ -226,7 +226,7 @@ func TestConnectionsWhileTheyChange(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				fmt.Fprintf(nc, "%sSUB a.%d 1\r\nSUB a.* q 2\r\nPUB a.%d 1\r\nx\r\nUNSUB 1\r\nPING\r\n", named("x"), i, round)
+				fmt.Fprintf(nc, "%sSUB a.%d 1\r\nSUB a.* q 2\r\nPUB a.%d 1\r\nx\r\nUNSUB 1\r\nPING\r\n", connectNamed("x"), i, round)
 				nc.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 				for lines := bufio.NewScanner(nc); lines.Scan() && lines.Text() != "PONG"; {
 				}
@@ -255,7 +255,7 @@ func TestConnectionsWhileTheyChange(t *testing.T) {
 	working.Wait()
 	close(stop)
 	looking.Wait()
-	wiretest.Eventually(t, "all are counted that have gone", func() bool {
+	wiretest.Eventually(t, "all closed connections are counted", func() bool {
 		s := n.Stats()
 		_, remembered := n.Connections(ConnectionQuery{State: ConnectionClosed})
 		return s.Connections == 0 && s.InMsgs == clients*rounds && s.Batch.Sum == clients*rounds && remembered == 50

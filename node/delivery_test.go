@@ -18,13 +18,13 @@ import (
 // subscriptions overlap, so that they are in several sets of receivers, and checks that each
 // publisher's messages arrive in order, completely, and once per subscription.
 func TestOrderAcrossOverlappingSubscriptions(t *testing.T) {
-	t.Run("written by the reader", func(t *testing.T) { testOrder(t, usualFanOut) })
-	t.Run("written by others", func(t *testing.T) { testOrder(t, 1) })
+	t.Run("written by the reader", func(t *testing.T) { testOrder(t, defaultWideFanOut) })
+	t.Run("written by other goroutines", func(t *testing.T) { testOrder(t, 1) })
 }
 
-func testOrder(t *testing.T, usualFanOut int) {
+func testOrder(t *testing.T, wideFanOut int) {
 	const messages = 3000
-	n := startTuned(t, Options{}, tuning{wideFanOut: usualFanOut})
+	n := startTuned(t, Options{}, tuning{wideFanOut: wideFanOut})
 	subscribers := [][]string{
 		{"SUB s.* 1", "SUB s.a 2", "SUB > 3"},
 		{"SUB s.* 1"},
@@ -66,7 +66,7 @@ func testOrder(t *testing.T, usualFanOut int) {
 		for i := range messages {
 			for _, sub := range subscribers[k] {
 				if matches(sub, subjectOf(i)) {
-					total += 2 // publishers
+					total += 2 // one from each publisher
 				}
 			}
 		}
@@ -98,40 +98,19 @@ func testOrder(t *testing.T, usualFanOut int) {
 	publishers.Wait()
 }
 
-// TestUnsubscribeIsFinal races publishers against a subscriber that gives its subscription up: once
-// that is acknowledged, nothing may come for it, not even under a new subscription with its ID.
+// TestUnsubscribeIsFinal unsubscribes while publishers are active. After the next PONG, no message may arrive
+// for the old subscription, even if a new one reuses its ID.
 func TestUnsubscribeIsFinal(t *testing.T) {
 	n := startNode(t, Options{})
-	stop := make(chan struct{})
-	var publishers sync.WaitGroup
-	defer publishers.Wait()
-	defer close(stop)
 	for range 2 {
-		p := dial(t, n, wiretest.ConnectQuiet)
-		publishers.Go(func() {
-			batch := strings.Repeat("PUB busy 4\r\nbusy\r\n", 50)
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				if _, err := io.WriteString(p.Conn, batch); err != nil {
-					return
-				}
-			}
-		})
+		keepPublishing(t, n, strings.Repeat("PUB busy 4\r\nbusy\r\n", 200))
 	}
 	p := dial(t, n, wiretest.ConnectQuiet)
 	for range 100 {
-		p.Send("SUB busy 1\r\nPING\r\n")
-		for line := ""; line != "PONG"; {
-			line = p.Line()
-		}
+		p.Send("SUB busy 1\r\n")
+		p.Want(wiretest.Msg("busy", "1", "busy"))
 		p.Send("UNSUB 1\r\nSUB calm 1\r\nPING\r\n")
-		for line := ""; line != "PONG"; {
-			line = p.Line()
-		}
+		readUntil(p, "PONG")
 		p.Send("PUB calm 1\r\n!\r\n")
 		p.Want(wiretest.Msg("calm", "1", "!"))
 		p.Send("UNSUB 1\r\n")
@@ -174,9 +153,9 @@ func TestLimitIsExact(t *testing.T) {
 	wiretest.Eventually(t, "no subscription is left", func() bool { return n.Stats().Subscriptions == 0 })
 }
 
-// TestQueueMembersComeAndGo publishes to a queue group whose members leave and return all the time,
-// each waiting until the node has confirmed that it has left. No message may get lost on the way.
-func TestQueueMembersComeAndGo(t *testing.T) {
+// TestQueueMemberChurn publishes to a queue group whose members keep unsubscribing and subscribing. No
+// message may be lost.
+func TestQueueMemberChurn(t *testing.T) {
 	const messages, churners, batch = 60000, 3, 500
 	n := startNode(t, Options{})
 	stop := make(chan struct{})
@@ -184,7 +163,7 @@ func TestQueueMembersComeAndGo(t *testing.T) {
 	read := func(p *wiretest.Conn, left bool) (got int) {
 		for line := p.Line(); line != "PONG"; line = p.Line() {
 			if left {
-				t.Errorf("%q after the member was told that it has left", line)
+				t.Errorf("got %q after UNSUB was confirmed", line)
 			}
 			got++
 			p.Line()
@@ -230,9 +209,9 @@ func TestQueueMembersComeAndGo(t *testing.T) {
 	}
 }
 
-// TestMemberThatIsRefused publishes to a queue group of which a member breaks the protocol. From the
-// moment it is sent the error, nothing may be given to it.
-func TestMemberThatIsRefused(t *testing.T) {
+// TestQueueMemberWithProtocolError checks that a member is no longer chosen once it has been sent a fatal
+// error.
+func TestQueueMemberWithProtocolError(t *testing.T) {
 	const messages = 2000
 	n := startNode(t, Options{})
 	steady := dial(t, n, wiretest.ConnectQuiet+"SUB work q 1\r\n")
@@ -274,7 +253,7 @@ func TestOneMessageToManySubscriptions(t *testing.T) {
 	p.Send(b.String() + "UNSUB 0\r\n")
 	p.Sync()
 	payload := strings.Repeat("x", size)
-	for _, from := range []*wiretest.Conn{p, dial(t, n, wiretest.ConnectQuiet)} { // itself, and another
+	for _, from := range []*wiretest.Conn{p, dial(t, n, wiretest.ConnectQuiet)} { // the subscriber itself, then another client
 		from.Send(fmt.Sprintf("UNSUB 0\r\nPUB s %d\r\n%s\r\n", size, payload))
 		seen := make(map[string]bool)
 		for range subs - 1 {
@@ -320,11 +299,11 @@ func TestQueueGroups(t *testing.T) {
 	}
 }
 
-// TestManyReceivers compares what random subscriptions of a few clients receive with a model. Their
-// IDs are equal, or equally long, or neither.
+// TestManyReceivers compares the deliveries to random subscriptions with a model. The subscription IDs vary
+// in value and length.
 func TestManyReceivers(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		n := startTuned(t, Options{}, tuning{wideFanOut: rapid.SampledFrom([]int{1, usualFanOut}).Draw(rt, "wide")})
+		n := startTuned(t, Options{}, tuning{wideFanOut: rapid.SampledFrom([]int{1, defaultWideFanOut}).Draw(rt, "wide")})
 		subjects := []string{"a", "b", "a.b", "a.c"}
 		patterns := map[string][]string{
 			"a": {"a"}, "b": {"b"}, "a.b": {"a.b"}, "a.*": {"a.b", "a.c"}, ">": subjects, "*": {"a", "b"},

@@ -9,7 +9,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// startDrainable runs members that are quick to send clients away.
+// startDrainable starts a cluster whose nodes close their clients right after the grace period.
 func startDrainable(t *testing.T, n int, grace time.Duration) []*Node {
 	t.Helper()
 	tune := func(n *Node) { setLameDuck(n, grace+100*time.Millisecond, grace) }
@@ -34,7 +34,7 @@ func stateOf(n *Node, id string) membership.State {
 	return membership.Joining
 }
 
-func TestDrainAndBack(t *testing.T) {
+func TestDrainAndUndrain(t *testing.T) {
 	nodes := startDrainable(t, 3, time.Millisecond)
 	a, b := nodes[0], nodes[1]
 	stay := dial(t, a, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
@@ -48,7 +48,7 @@ func TestDrainAndBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !b.Draining() {
-		t.Error("it does not drain")
+		t.Error("b is not draining")
 	}
 	own := b.Addr().String()
 	stay.WantInfo(func(urls []string, _ bool) bool {
@@ -61,7 +61,7 @@ func TestDrainAndBack(t *testing.T) {
 	late := dial(t, b, "")
 	late.WantEnd("-ERR 'Server Is Draining'\r\n")
 	for _, n := range nodes {
-		wiretest.Eventually(t, "all know that it drains", func() bool { return stateOf(n, b.ID()) == membership.Draining })
+		wiretest.Eventually(t, "all nodes see b as draining", func() bool { return stateOf(n, b.ID()) == membership.Draining })
 	}
 	if err := a.DrainMember(t.Context(), nodes[2].ID(), false); err == nil || !strings.Contains(err.Error(), "b drains") {
 		t.Errorf("a second server drains: %v", err)
@@ -73,10 +73,10 @@ func TestDrainAndBack(t *testing.T) {
 	back := dial(t, b, wiretest.ConnectQuiet+"SUB work crew 1\r\n")
 	back.Sync()
 	for _, n := range nodes {
-		wiretest.Eventually(t, "all know that it is back", func() bool { return stateOf(n, b.ID()) == membership.Active })
+		wiretest.Eventually(t, "all nodes see b as active", func() bool { return stateOf(n, b.ID()) == membership.Active })
 	}
 	if err := a.UndrainMember(t.Context(), b.ID()); err == nil {
-		t.Error("what does not drain was undrained")
+		t.Error("undraining an active node succeeded")
 	}
 	if err := a.DrainMember(t.Context(), nodes[2].ID(), false); err != nil {
 		t.Errorf("another server afterwards: %v", err)
@@ -84,10 +84,10 @@ func TestDrainAndBack(t *testing.T) {
 	if err := a.DrainMember(t.Context(), b.ID(), true); err != nil {
 		t.Errorf("by force: %v", err)
 	}
-	wiretest.Eventually(t, "the client goes", func() bool { return b.Stats().Connections == 0 })
+	wiretest.Eventually(t, "the client is closed", func() bool { return b.Stats().Connections == 0 })
 }
 
-// TestUndrainKeepsClients takes a drain back before it has closed anybody.
+// TestUndrainKeepsClients cancels a drain before it closes any client.
 func TestUndrainKeepsClients(t *testing.T) {
 	nodes := startDrainable(t, 2, time.Hour)
 	a, b := nodes[0], nodes[1]
@@ -111,7 +111,7 @@ func TestUndrainKeepsClients(t *testing.T) {
 		p.Send("PUB work 2\r\nhi\r\n")
 	}
 	p.Sync()
-	in.Want(wiretest.Msg("work", "1", "hi")) // it is chosen again
+	in.Want(wiretest.Msg("work", "1", "hi")) // the member is chosen again
 	if err := b.Drain(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestUndrainKeepsClients(t *testing.T) {
 	}
 }
 
-// TestDrainAllAtOnce has all nodes drain at the same moment: at most one may.
+// TestDrainAllAtOnce drains all nodes at the same moment. At most one may succeed.
 func TestDrainAllAtOnce(t *testing.T) {
 	nodes := startDrainable(t, 4, time.Hour)
 	for range 5 {
@@ -151,7 +151,7 @@ func TestDrainAllAtOnce(t *testing.T) {
 			}
 		}
 		for _, n := range nodes {
-			wiretest.Eventually(t, "nobody is known to drain", func() bool {
+			wiretest.Eventually(t, "no peer is draining", func() bool {
 				for _, r := range n.mesh.Peers() {
 					if r.Draining {
 						return false

@@ -10,8 +10,8 @@ import (
 	"shoal/node"
 )
 
-// A program runs a broker inside itself and connects to it without a socket. Others may connect
-// under its URL at the same time.
+// A program embeds a broker and connects to it without a socket. Other clients can connect to its URL at the
+// same time.
 func Example() {
 	ctx := context.Background()
 	n, err := node.New(node.Options{Host: "127.0.0.1", Port: node.RandomPort})

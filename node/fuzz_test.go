@@ -10,34 +10,34 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// tracedTail is what follows the subject of a message that is traced.
-const tracedTail = " 34 36\r\nNATS/1.0\r\nNats-Trace-Dest: a.b\r\n\r\nhi\r\n"
+const traceHeader = "Nats-Trace-Dest: a.b"
 
-// deaf is a service of the system that forgets what it is told.
-type deaf struct{ SystemService }
+// nopService is a system service that ignores all events.
+type nopService struct{ SystemService }
 
-func (deaf) UserInfo(Asker) []byte                  { return nil }
-func (deaf) Connected(string, func() Connection)    {}
-func (deaf) Disconnected(string, func() Connection) {}
-func (deaf) Refused(func() Connection)              {}
-func (deaf) Traced(string, string, *MessageTrace)   {}
+func (nopService) UserInfo(Asker) []byte                  { return nil }
+func (nopService) Connected(string, func() Connection)    {}
+func (nopService) Disconnected(string, func() Connection) {}
+func (nopService) Refused(func() Connection)              {}
+func (nopService) Traced(string, string, *MessageTrace)   {}
 
-// FuzzClient feeds a node what two clients could send, split at every possible place, and checks
-// that nothing panics and that nothing is left of them in the end.
+// FuzzClient interleaves the input of two clients in pieces. Nothing may panic, and no state may remain after
+// they disconnect.
 func FuzzClient(f *testing.F) {
 	for _, d := range dialogues {
 		f.Add([]byte(d.send), []byte(wiretest.ConnectQuiet+"SUB > 1\r\nSUB a.* q 2\r\nUNSUB 2 3\r\nPUB a.b c 1\r\nx\r\n"), uint8(7))
 	}
-	f.Add([]byte(wiretest.ConnectQuiet+"SUB a.* 1\r\nSUB a.b q 2\r\nHPUB a.b"+tracedTail), []byte(`CONNECT {"echo":false,"headers":true}`+
-		"\r\nSUB a.b 1\r\nHPUB a.b r"+tracedTail), uint8(20))
+	f.Add([]byte(wiretest.ConnectQuiet+"SUB a.* 1\r\nSUB a.b q 2\r\n"+wiretest.HPub("a.b", "hi", traceHeader)),
+		[]byte(`CONNECT {"echo":false,"headers":true}`+
+			"\r\nSUB a.b 1\r\n"+wiretest.HPub("a.b r", "hi", traceHeader)), uint8(20))
 	n, err := New(Options{MaxPayload: 1 << 16})
 	if err != nil {
 		f.Fatal(err)
 	}
-	n.Attach(deaf{})
+	n.Attach(nopService{})
 	f.Fuzz(func(t *testing.T, a, b []byte, split uint8) {
-		one := playClient(n)
-		two := playClient(n)
+		one := scriptedClient(n)
+		two := scriptedClient(n)
 		for step := int(split)%64 + 1; len(a)+len(b) > 0; {
 			i, k := min(step, len(a)), min(step, len(b))
 			one.feed(a[:i])
@@ -48,27 +48,27 @@ func FuzzClient(f *testing.F) {
 	})
 }
 
-// tape is a connection that the test feeds read by read. It records all that it is sent.
-type tape struct {
-	net.Conn // receives
+// scriptedConn is a connection whose reads the test supplies one by one. It records all writes.
+type scriptedConn struct {
+	net.Conn // handles writes
 
 	sent   wiretest.Log
 	input  chan []byte
-	rest   []byte        // of the last input
-	idle   chan struct{} // gets a value when the reader wants more
+	rest   []byte        // unread part of the last input
+	idle   chan struct{} // signaled when the reader waits for input
 	closed chan struct{}
 	once   sync.Once
 }
 
-func playClient(n *Node) *tape {
-	p := newTape()
+func scriptedClient(n *Node) *scriptedConn {
+	p := newScriptedConn()
 	if n.clients.ServeConn(p) == nil {
 		<-p.idle
 	}
 	return p
 }
 
-func (p *tape) Read(b []byte) (int, error) {
+func (p *scriptedConn) Read(b []byte) (int, error) {
 	for len(p.rest) == 0 {
 		select {
 		case p.idle <- struct{}{}:
@@ -85,13 +85,13 @@ func (p *tape) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func (p *tape) Close() error {
+func (p *scriptedConn) Close() error {
 	p.once.Do(func() { close(p.closed) })
 	return nil
 }
 
 // feed returns when the reader has executed b. It reports whether the connection is still open.
-func (p *tape) feed(b []byte) bool {
+func (p *scriptedConn) feed(b []byte) bool {
 	select {
 	case p.input <- b:
 	case <-p.closed:
@@ -105,10 +105,10 @@ func (p *tape) feed(b []byte) bool {
 	}
 }
 
-// closeAll closes the tapes, and checks that nothing has panicked and that nothing of their sessions is left.
-func closeAll(t *testing.T, n *Node, tapes ...*tape) {
+// closeAll closes the connections, and checks that no reader panicked and no session state remains.
+func closeAll(t *testing.T, n *Node, conns ...*scriptedConn) {
 	t.Helper()
-	for _, p := range tapes {
+	for _, p := range conns {
 		p.Close()
 	}
 	n.engine.Goroutines.Wait()
@@ -121,8 +121,8 @@ func closeAll(t *testing.T, n *Node, tapes ...*tape) {
 	}
 }
 
-func newTape() *tape {
-	p := &tape{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
+func newScriptedConn() *scriptedConn {
+	p := &scriptedConn{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
 	p.Conn = transport.ToWriter(&p.sent)
 	return p
 }

@@ -3,19 +3,29 @@ package node
 import (
 	"cmp"
 	"context"
+	"flag"
+	"fmt"
 	"net"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"shoal/node/auth"
+	"shoal/node/pubsub"
 	"shoal/wire/wiretest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// TestMain lets many tests run at once, because the parallel tests mostly wait. A test stays sequential if it
+// keeps the CPU busy, depends on timing, or dials a closed port that another test could take.
+func TestMain(m *testing.M) {
+	flag.Set("test.parallel", "8") // the command line overrides this
+	goleak.VerifyTestMain(m)
+}
 
-// startNode runs a node, with what tune changes of it, on a free loopback port until the test ends.
+// startNode runs a node on a free loopback port until the test ends. It calls tune before it starts the node.
 func startNode(t testing.TB, opts Options, tune ...func(*Node)) *Node {
 	t.Helper()
 	return startTuned(t, opts, tuning{}, tune...)
@@ -48,7 +58,7 @@ func startTuned(t testing.TB, opts Options, settings tuning, tune ...func(*Node)
 	return n
 }
 
-// dial connects, swallows INFO and sends what is given.
+// dial connects, reads INFO and writes send.
 func dial(t testing.TB, n *Node, send string) *wiretest.Conn {
 	t.Helper()
 	nc, err := net.Dial("tcp", n.Addr().String())
@@ -58,18 +68,137 @@ func dial(t testing.TB, n *Node, send string) *wiretest.Conn {
 	return wiretest.Open(t, nc, send)
 }
 
-// setLameDuck changes times for which options take only longer ones.
+// setLameDuck sets the lame duck times without validation, so that they can be very short.
 func setLameDuck(n *Node, duration, grace time.Duration) {
 	o := *n.options()
 	o.LameDuckDuration, o.LameDuckGrace = duration, grace
 	n.opts.Store(&o)
 }
 
-// usualFanOut is the default of tuning.wideFanOut.
-const usualFanOut = 2048
+// defaultWideFanOut is the default of tuning.wideFanOut.
+const defaultWideFanOut = 2048
 
 // connections describes the clients of a node, the oldest first.
 func connections(n *Node, state ConnectionState) []Connection {
 	all, _ := n.Connections(ConnectionQuery{State: state})
 	return all
+}
+
+// noResponders returns the status message for a request to subject. args are the reply subject and its sid.
+func noResponders(args, subject string) string {
+	header := "NATS/1.0 503\r\nNats-Subject: " + subject + "\r\n\r\n"
+	return fmt.Sprintf("HMSG %s %d %d\r\n%s\r\n", args, len(header), len(header), header)
+}
+
+// repeat calls f in a goroutine until it fails or stop is called. stop waits for the goroutine.
+func repeat(t *testing.T, f func() error) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for ctx.Err() == nil {
+			if err := f(); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	stop = func() {
+		cancel()
+		wg.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
+// keepPublishing sends batch repeatedly from a new client. It waits until each batch is processed, so that no
+// backlog builds up.
+func keepPublishing(t *testing.T, n *Node, batch string) (stop func()) {
+	t.Helper()
+	p := dial(t, n, wiretest.ConnectQuiet)
+	data := []byte(batch + "PING\r\n")
+	return repeat(t, func() error {
+		p.Conn.SetDeadline(time.Now().Add(wiretest.Timeout))
+		if _, err := p.Conn.Write(data); err != nil {
+			return err
+		}
+		_, err := p.Reader.ReadString('\n')
+		return err
+	})
+}
+
+// reload changes the options of a node.
+func reload(t testing.TB, n *Node, change func(*Options)) {
+	t.Helper()
+	o := *n.options()
+	change(&o)
+	if err := n.Reload(t.Context(), o); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// readUntil reads up to the line last, and returns the non-empty lines before it.
+func readUntil(p *wiretest.Conn, last string) (lines []string) {
+	p.T.Helper()
+	for {
+		line := p.Line()
+		if line == last {
+			return lines
+		}
+		if line != "" { // an empty payload
+			lines = append(lines, line)
+		}
+	}
+}
+
+// dialerFrom returns a dialer with the given source address.
+func dialerFrom(ip string) *net.Dialer {
+	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
+}
+
+// dialFrom connects to a node from the given loopback address.
+func dialFrom(t testing.TB, n *Node, ip string) net.Conn {
+	t.Helper()
+	nc, err := dialerFrom(ip).Dial("tcp", n.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { nc.Close() })
+	return nc
+}
+
+func dialRaw(t testing.TB, n *Node) net.Conn {
+	t.Helper()
+	nc, err := net.Dial("tcp", n.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { nc.Close() })
+	nc.SetDeadline(time.Now().Add(wiretest.Timeout))
+	return nc
+}
+
+// hasInterest reports whether a node knows a subscriber to a subject in an account.
+func hasInterest(n *Node, account, subject string) bool {
+	l, err := n.broker.NewLocal(pubsub.LocalOptions{Account: account})
+	if err != nil {
+		panic(err)
+	}
+	defer l.Close()
+	return l.HasInterest(subject)
+}
+
+// pendingReplies returns the responses that services still have to send to other accounts.
+func pendingReplies(n *Node) (all []pubsub.PendingReply) {
+	for _, a := range n.broker.AccountStates() {
+		all = append(all, a.Replies...)
+	}
+	return all
+}
+
+// waitForEmptyAccounts waits until no account counts a client.
+func waitForEmptyAccounts(t *testing.T, n *Node) {
+	t.Helper()
+	wiretest.Eventually(t, "no account counts a client", func() bool {
+		return !slices.ContainsFunc(n.broker.AccountStates(), func(a pubsub.AccountState) bool { return a.Connections != 0 })
+	})
 }

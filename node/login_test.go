@@ -16,24 +16,19 @@ import (
 	"shoal/wire/wiretest"
 )
 
-const authViolation = "-ERR 'Authorization Violation'\r\n"
-
-func login(user, password string) string {
-	return fmt.Sprintf(`CONNECT {"verbose":false,"user":%q,"pass":%q}`+"\r\n", user, password)
-}
-
-// guess has clients of an address try wrong passwords and tokens, see guessAt. Without a user, each has another name.
-func guess(t *testing.T, n *Node, ip, user string) {
+// startGuessing sends wrong passwords and tokens from an address; see startGuessingAt. If user is empty, each
+// attempt uses a new name.
+func startGuessing(t *testing.T, n *Node, ip, user string) {
 	t.Helper()
-	guessAt(t, n.Addr(), ip, n.tuning.loginLimiter, func(i int) string {
+	startGuessingAt(t, n.Addr(), ip, n.tuning.loginLimiter, func(i int) string {
 		name := cmp.Or(user, fmt.Sprint("x", i))
 		return fmt.Sprintf(`CONNECT {"user":%q,"pass":"wrong%d","auth_token":"wrong%d"}`+"\r\n", name, i, i)
 	})
 }
 
-// guessAt has many connections from an address say something wrong until that address is suspect, and goes on until the
-// test ends. It waits for no answers.
-func guessAt(t *testing.T, port net.Addr, ip string, f *auth.Limiter, line func(i int) string) {
+// startGuessingAt sends failing logins from an address until the test ends, without waiting for responses. It
+// returns once the limiter marks the address as suspect.
+func startGuessingAt(t *testing.T, port net.Addr, ip string, f *auth.Limiter, line func(i int) string) {
 	t.Helper()
 	stop := make(chan struct{})
 	var guessing sync.WaitGroup
@@ -44,7 +39,7 @@ func guessAt(t *testing.T, port net.Addr, ip string, f *auth.Limiter, line func(
 				return
 			case <-time.After(5 * time.Millisecond):
 			}
-			nc, err := from(ip).Dial("tcp", port.String())
+			nc, err := dialerFrom(ip).Dial("tcp", port.String())
 			if err != nil {
 				t.Error(err)
 				return
@@ -63,8 +58,8 @@ func guessAt(t *testing.T, port net.Addr, ip string, f *auth.Limiter, line func(
 	wiretest.Eventually(t, "the address is suspect", func() bool { return f.IsSuspect(ip, time.Now()) })
 }
 
-// attempts returns how often somebody has to try to log in from an address until it is let in.
-func attempts(t *testing.T, n *Node, ip, user string) int {
+// loginAttempts returns the number of attempts that a user needs to log in from an address.
+func loginAttempts(t *testing.T, n *Node, ip, user string) int {
 	t.Helper()
 	for i := range 10 {
 		p := wiretest.Open(t, dialFrom(t, n, ip), login(user, "p")+"PING\r\n")
@@ -73,38 +68,39 @@ func attempts(t *testing.T, n *Node, ip, user string) int {
 			return i + 1
 		}
 	}
-	t.Fatalf("%s does not get in", user)
+	t.Fatalf("%s cannot log in", user)
 	return 0
 }
 
-// TestGuessersLockOutNobody has somebody guess the password of a user. Others of the same address get in at once, and
-// that user does at the second attempt at the latest.
-func TestGuessersLockOutNobody(t *testing.T) {
+// TestGuessingCausesNoLockout guesses one user's password. Other users at the same address must log in at the
+// first attempt, and that user at the second at the latest.
+func TestGuessingCausesNoLockout(t *testing.T) {
 	hash, err := bcrypt.GenerateFromPassword([]byte("p"), bcrypt.MinCost+2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, secret := range map[string]string{"clear": "p", "hashed": string(hash)} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			n := startNode(t, Options{Authenticator: users(t,
 				auth.User{Name: "victim", Password: secret}, auth.User{Name: "other", Password: secret})})
-			guess(t, n, "127.0.0.2", "victim")
-			if tries := attempts(t, n, "127.0.0.2", "other"); tries > 1 {
+			startGuessing(t, n, "127.0.0.2", "victim")
+			if tries := loginAttempts(t, n, "127.0.0.2", "other"); tries > 1 {
 				t.Errorf("another user needs %d attempts", tries)
 			}
-			if tries := attempts(t, n, "127.0.0.2", "victim"); tries > 2 {
+			if tries := loginAttempts(t, n, "127.0.0.2", "victim"); tries > 2 {
 				t.Errorf("the user needs %d attempts", tries)
 			}
 			for _, user := range []string{"victim", "other"} {
-				if tries := attempts(t, n, "127.0.0.2", user); tries > 1 {
-					t.Errorf("%s, who was in before, needs %d attempts", user, tries)
+				if tries := loginAttempts(t, n, "127.0.0.2", user); tries > 1 {
+					t.Errorf("%s needs %d attempts after an earlier login", user, tries)
 				}
 			}
 		})
 	}
 }
 
-// TestManyUsersAtOnce has as many users of one address come at once as may wait for their hashes.
+// TestManyUsersAtOnce logs in as many users from one address as the hashing queue holds.
 func TestManyUsersAtOnce(t *testing.T) {
 	hash, err := bcrypt.GenerateFromPassword([]byte("p"), bcrypt.MinCost+2)
 	if err != nil {
@@ -127,9 +123,9 @@ func TestManyUsersAtOnce(t *testing.T) {
 	}
 }
 
-// TestGuessesAreRationed has many connections of one address guess at the same time. Of the passwords of a user only so
-// many learn whether they are wrong, of tokens all, but late.
-func TestGuessesAreRationed(t *testing.T) {
+// TestGuessesAreRateLimited sends many wrong credentials from one address at once. Only a few password
+// guesses get a response. All token guesses get one, but after a delay.
+func TestGuessesAreRateLimited(t *testing.T) {
 	const guesses = 100
 	user := mustUsers(t, auth.Config{User: "u", Password: "p"})
 	for _, tt := range []struct {
@@ -138,10 +134,11 @@ func TestGuessesAreRationed(t *testing.T) {
 		all           bool
 	}{
 		{"password", user, false},
-		{"user beside others", auth.NewOverlay(user, nil), false},
+		{"overlay", auth.NewOverlay(user, nil), false},
 		{"token", mustUsers(t, auth.Config{Token: "p"}), true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			n := startNode(t, Options{Authenticator: tt.authenticator})
 			start := time.Now()
 			var all []*wiretest.Conn
@@ -170,9 +167,9 @@ func TestGuessesAreRationed(t *testing.T) {
 	}
 }
 
-// TestRestartWhileSomebodyGuesses has many clients come to a node that knows none of them yet, while somebody guesses at
-// their address. All get in at once.
-func TestRestartWhileSomebodyGuesses(t *testing.T) {
+// TestFirstLoginsDuringGuessing simulates a restart: many clients log in for the first time from the address
+// of an attacker. Each must succeed at the first attempt.
+func TestFirstLoginsDuringGuessing(t *testing.T) {
 	list := make([]auth.User, 100)
 	for i := range list {
 		list[i] = auth.User{Name: fmt.Sprint("u", i), Password: "p"}
@@ -190,8 +187,9 @@ func TestRestartWhileSomebodyGuesses(t *testing.T) {
 		{"at a token", mustUsers(t, auth.Config{Token: "p"}), "", token},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			n := startNode(t, Options{Authenticator: tt.authenticator})
-			guess(t, n, "127.0.0.2", tt.victim)
+			startGuessing(t, n, "127.0.0.2", tt.victim)
 			for _, user := range list {
 				p := wiretest.Open(t, dialFrom(t, n, "127.0.0.2"), tt.login(user.Name)+"PING\r\n")
 				p.Want("PONG\r\n")
@@ -200,8 +198,8 @@ func TestRestartWhileSomebodyGuesses(t *testing.T) {
 	}
 }
 
-// TestSecondLoginThatFails has a client that is in present something wrong: what it has asked for before is
-// answered, not held back.
+// TestSecondLoginThatFails checks that the delay after a failed second login does not hold back earlier
+// messages.
 func TestSecondLoginThatFails(t *testing.T) {
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"})})
 	for range 30 {
@@ -209,37 +207,23 @@ func TestSecondLoginThatFails(t *testing.T) {
 	}
 	p := dial(t, n, login("u", "p")+"SUB a 1\r\nPUB a 2\r\nhi\r\n"+login("u", "wrong"))
 	p.Want(wiretest.Msg("a", "1", "hi"))
-	wiretest.Eventually(t, "nobody subscribes", func() bool { return n.Index("").Subscriptions == 0 })
+	wiretest.Eventually(t, "no subscription is left", func() bool { return n.Index("").Subscriptions == 0 })
 	p.WantEnd(authViolation)
 }
 
-// from dials from an address.
-func from(ip string) *net.Dialer { return &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}} }
-
-// dialFrom connects from another loopback address than others do.
-func dialFrom(t testing.TB, n *Node, ip string) net.Conn {
-	t.Helper()
-	nc, err := from(ip).Dial("tcp", n.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { nc.Close() })
-	return nc
-}
-
-// TestSilentConnectionsGiveWay has an address open more connections than there may be, without a word. Clients of
-// others get in, and nobody ends who is in.
-func TestSilentConnectionsGiveWay(t *testing.T) {
-	const most = 10
-	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), MaxConnections: most, AuthTimeout: wiretest.Timeout})
+// TestSilentConnectionsAreEvicted floods a node with silent connections from one address. Clients from other
+// addresses can still log in, and they stay connected.
+func TestSilentConnectionsAreEvicted(t *testing.T) {
+	const limit = 10
+	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), MaxConnections: limit, AuthTimeout: wiretest.Timeout})
 	flood := func() {
-		for range 3 * most {
+		for range 3 * limit {
 			dialFrom(t, n, "127.0.0.2")
 		}
 	}
 	flood()
 	var in []*wiretest.Conn
-	for range most {
+	for range limit {
 		p := dial(t, n, login("u", "p"))
 		p.Sync()
 		in = append(in, p)
@@ -250,12 +234,13 @@ func TestSilentConnectionsGiveWay(t *testing.T) {
 		p.Sync()
 	}
 	in[0].Conn.Close()
-	wiretest.Eventually(t, "its place is free", func() bool { return n.Stats().Connections == most-1 })
+	wiretest.Eventually(t, "the connection is closed", func() bool { return n.Stats().Connections == limit-1 })
 	dial(t, n, login("u", "p")).Sync()
 }
 
-// TestFewerConnections has a node be told that there may be fewer clients.
-func TestFewerConnections(t *testing.T) {
+// TestReloadLowersConnectionLimit checks that unauthenticated connections are closed first, then the newest
+// clients.
+func TestReloadLowersConnectionLimit(t *testing.T) {
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), AuthTimeout: wiretest.Timeout})
 	silent := dial(t, n, "")
 	first := dial(t, n, login("u", "p"))
@@ -268,4 +253,40 @@ func TestFewerConnections(t *testing.T) {
 	reload(t, n, func(o *Options) { o.MaxConnections = 1 })
 	second.WantEnd("-ERR 'maximum connections exceeded'\r\n")
 	first.Sync()
+}
+
+func TestAuthentication(t *testing.T) {
+	users, err := auth.New(auth.Config{User: "u", Password: "p"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const denied, late = authViolation, "-ERR 'Authentication Timeout'\r\n"
+	tests := []struct {
+		name, send, want string
+		ends             bool
+	}{
+		{"good", `CONNECT {"verbose":false,"user":"u","pass":"p"}` + "\r\nPING\r\n", "PONG\r\n", false},
+		{"wrong password", `CONNECT {"user":"u","pass":"x"}` + "\r\nPING\r\n", denied, true},
+		{"no credentials", "CONNECT {}\r\n", denied, true},
+		{"something else first", "PING\r\n", denied, true},
+		{"nothing", "", late, true},
+		{"half a CONNECT", "CONNECT {", late, true},
+	}
+	// Only the timeout cases get a short timeout, so that a busy machine cannot fail the others.
+	n := startNode(t, Options{Authenticator: users, AuthTimeout: wiretest.Timeout})
+	shortTimeout := startNode(t, Options{Authenticator: users, AuthTimeout: 200 * time.Millisecond})
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			at := n
+			if test.want == late {
+				at = shortTimeout
+			}
+			p := dial(t, at, test.send)
+			if test.ends {
+				p.WantEnd(test.want)
+			} else {
+				p.Want(test.want)
+			}
+		})
+	}
 }

@@ -3,97 +3,13 @@ package node
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"runtime"
 	"testing"
 	"time"
 
 	"shoal/membership"
-	"shoal/node/certs"
-	"shoal/node/certs/certtest"
 	"shoal/wire/wiretest"
 )
-
-// startMesh runs nodes that know only the first one of them, and waits until they are a full mesh.
-func startMesh(t testing.TB, n int, tune ...func(*Node)) []*Node {
-	t.Helper()
-	var nodes []*Node
-	for i := range n {
-		nodes = append(nodes, startPeer(t, fmt.Sprintf("n%d", i), ClusterOptions{}, nodes[:min(i, 1)], tune...))
-	}
-	waitForMesh(t, nodes)
-	return nodes
-}
-
-// startPeer runs a node that is configured with the others as routes.
-func startPeer(t testing.TB, name string, cluster ClusterOptions, others []*Node, tune ...func(*Node)) *Node {
-	t.Helper()
-	cluster.Host, cluster.Port = "127.0.0.1", RandomPort
-	cluster.NoGossip = cluster.NoGossip || cluster.GossipProfile == 0 && len(cluster.Join) == 0
-	for _, other := range others {
-		cluster.Routes = append(cluster.Routes, routeURL(other))
-	}
-	return startNode(t, Options{ServerName: name, Cluster: cluster}, tune...)
-}
-
-func routeURL(n *Node) *url.URL {
-	return &url.URL{Scheme: "nats", Host: n.ClusterAddr().String()}
-}
-
-// waitForMesh waits until every node has a synchronised route to every other.
-func waitForMesh(t testing.TB, nodes []*Node) {
-	t.Helper()
-	for _, n := range nodes {
-		wiretest.Eventually(t, fmt.Sprintf("%s has %d routes", n.Name(), len(nodes)-1), func() bool {
-			routes := n.Routes()
-			for _, r := range routes {
-				if !r.Synchronized {
-					return false
-				}
-			}
-			return len(routes) == len(nodes)-1
-		})
-	}
-}
-
-// waitForInterest waits until a node knows of that many subscriptions of its peers.
-func waitForInterest(t testing.TB, n *Node, subscriptions int) {
-	t.Helper()
-	wiretest.Eventually(t, fmt.Sprintf("%s knows %d subscriptions", n.Name(), subscriptions), func() bool {
-		sum := 0
-		for _, r := range n.Routes() {
-			sum += r.Subscriptions
-		}
-		return sum == subscriptions
-	})
-}
-
-// subscribeEverywhere returns a subscriber to "all" on every node.
-func subscribeEverywhere(t testing.TB, nodes []*Node) (subs []*wiretest.Conn) {
-	t.Helper()
-	for _, n := range nodes {
-		s := dial(t, n, wiretest.ConnectQuiet+"SUB all 1\r\n")
-		s.Sync()
-		subs = append(subs, s)
-	}
-	return subs
-}
-
-// wantEverybodyReached publishes on every node, once all know of those subscribers, and wants each to
-// get each message.
-func wantEverybodyReached(t testing.TB, nodes []*Node, subs []*wiretest.Conn) {
-	t.Helper()
-	for _, n := range nodes {
-		waitForInterest(t, n, len(nodes)-1)
-	}
-	for _, n := range nodes {
-		p := dial(t, n, wiretest.ConnectQuiet+"PUB all 2\r\nhi\r\n")
-		p.Sync()
-		for _, s := range subs {
-			s.Want(wiretest.Msg("all", "1", "hi"))
-		}
-	}
-}
 
 func TestMeshFromOneSeed(t *testing.T) {
 	nodes := startMesh(t, 5)
@@ -118,7 +34,7 @@ func TestMeshFromOneSeed(t *testing.T) {
 	}
 }
 
-// TestQueueGroupAcrossMesh checks that of all members, wherever they are, one gets each message.
+// TestQueueGroupAcrossMesh checks that exactly one member in the cluster receives each message.
 func TestQueueGroupAcrossMesh(t *testing.T) {
 	nodes := startMesh(t, 3)
 	var members []*wiretest.Conn
@@ -170,8 +86,8 @@ func TestQueueGroupAcrossMesh(t *testing.T) {
 	}
 }
 
-// TestNewsOfServers checks what clients are told when servers come and go.
-func TestNewsOfServers(t *testing.T) {
+// TestClientsLearnServerURLs checks the INFO that clients receive when a server joins or leaves.
+func TestClientsLearnServerURLs(t *testing.T) {
 	a := startPeer(t, "a", ClusterOptions{}, nil)
 	p := dial(t, a, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
 	p.Want("PONG\r\n")
@@ -184,70 +100,11 @@ func TestNewsOfServers(t *testing.T) {
 	p.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 && urls[0] == a.Addr().String() })
 }
 
-// startMembers runs nodes that find each other by gossip, of which they know the first one.
-func startMembers(t testing.TB, n int) []*Node {
-	t.Helper()
-	var nodes []*Node
-	for i := range n {
-		nodes = append(nodes, startMember(t, fmt.Sprintf("n%d", i), nodes[:min(i, 1)]...))
-	}
-	waitForMesh(t, nodes)
-	return nodes
-}
-
-func startMember(t testing.TB, name string, seeds ...*Node) *Node {
-	t.Helper()
-	cluster := ClusterOptions{GossipProfile: membership.Local}
-	for _, s := range seeds {
-		cluster.Join = append(cluster.Join, s.ClusterAddr().String())
-	}
-	return startPeer(t, name, cluster, nil)
-}
-
-// waitForMembers waits until all nodes gossip with each other.
-func waitForMembers(t *testing.T, nodes []*Node) {
-	t.Helper()
-	for _, n := range nodes {
-		wiretest.Eventually(t, "all are members", func() bool {
-			alive := 0
-			for _, m := range n.Members() {
-				if m.Liveness == membership.Alive {
-					alive++
-				}
-			}
-			return alive == len(nodes)
-		})
-	}
-}
-
-func mustURL(t *testing.T, s string) *url.URL {
-	t.Helper()
-	u, err := url.Parse(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return u
-}
-
-// mutual returns the options of a cluster whose nodes have that certificate.
-func (p *pki) mutual(c certtest.Certificate, tune func(*certs.Files)) *TLSOptions {
-	p.t.Helper()
-	f := certs.Files{CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: p.authority.CAFile}
-	if tune != nil {
-		tune(&f)
-	}
-	s, err := certs.LoadMutual(f)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return NewTLSOptions(s)
-}
-
 func TestDuplicateNameStopsTheNewcomer(t *testing.T) {
 	for _, cluster := range []ClusterOptions{{}, secretCluster()} {
 		cluster.GossipProfile = membership.Local
 		a := startPeer(t, "same", cluster, nil)
-		// Who is older is told by milliseconds.
+		// Start times are compared in milliseconds, so wait for the next one.
 		for began := time.Now().UnixMilli(); time.Now().UnixMilli() == began; {
 			runtime.Gosched()
 		}
@@ -261,14 +118,9 @@ func TestDuplicateNameStopsTheNewcomer(t *testing.T) {
 			t.Errorf("the newcomer: %v", err)
 		}
 		if a.Err() != nil {
-			t.Errorf("the older one: %v", a.Err())
+			t.Errorf("the older node: %v", a.Err())
 		}
 	}
-}
-
-// secretCluster is what nodes of a cluster with a password are configured with.
-func secretCluster() ClusterOptions {
-	return ClusterOptions{Name: "C", User: "u", Password: "opensesame"}
 }
 
 func TestStatusOfPeer(t *testing.T) {

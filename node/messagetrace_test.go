@@ -3,7 +3,6 @@ package node
 import (
 	"bufio"
 	"encoding/json"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -15,37 +14,33 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestTraceAtPeers sends messages that are traced to servers of which some do not know how to.
+// TestTraceAtPeers sends traced messages to peers with and without support for tracing.
 func TestTraceAtPeers(t *testing.T) {
-	const block = "NATS/1.0\r\nNats-Trace-Dest: to\r\n"
-	with := func(more string) string {
-		headers := block + more + "\r\n"
-		return fmt.Sprintf("%d %d\r\n%shi\r\n", len(headers), len(headers)+2, headers)
-	}
+	const dest, only, hop = "Nats-Trace-Dest: to", "Nats-Trace-Only: 1", "Nats-Trace-Hop: 1"
+	routed := func(headers ...string) string { return wiretest.HMsg("$G x", "hi", headers...) }
 	for _, tt := range []struct {
 		name     string
-		old, new string // a change to what the peer says of itself
-		more     string // headers
-		sent     string // to the peer
-		why      string // in the trace
+		old, new string   // a replacement in the peer's handshake
+		headers  []string // of the published message
+		sent     string   // the message that the peer receives
+		why      string   // the error in the trace
 	}{
-		{"", "", "", "", "HMSG $G x " + with("Nats-Trace-Hop: 1\r\n"), ""},
-		{"only", "", "", "Nats-Trace-Only: 1\r\n", "HMSG $G x " + with("Nats-Trace-Only: 1\r\nNats-Trace-Hop: 1\r\n"), ""},
-		{"old", `"proto":3`, `"proto":2`, "", "HMSG $G x " + with("Nats-Trace-Hop: 1\r\n"), traceUnknown},
-		{"old, only", `"proto":3`, `"proto":2`, "Nats-Trace-Only: 1\r\n", "", traceOnlyUnknown},
-		{"no headers", `"headers":true`, `"headers":false`, "", "RMSG $G x 2\r\nhi\r\n", traceUnknown},
-		{"no headers, only", `"headers":true`, `"headers":false`, "Nats-Trace-Only: 1\r\n", "", traceOnlyUnknown},
+		{"current", "", "", []string{dest}, routed(dest, hop), ""},
+		{"only", "", "", []string{dest, only}, routed(dest, only, hop), ""},
+		{"old", `"proto":3`, `"proto":2`, []string{dest}, routed(dest, hop), traceUnknown},
+		{"old, only", `"proto":3`, `"proto":2`, []string{dest, only}, "", traceOnlyUnknown},
+		{"no headers", `"headers":true`, `"headers":false`, []string{dest}, "RMSG $G x 2\r\nhi\r\n", traceUnknown},
+		{"no headers, only", `"headers":true`, `"headers":false`, []string{dest, only}, "", traceOnlyUnknown},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			e := new(parrot)
-			n := startLone(t, withParrot(e))
-			e.ready(t)
-			p := dialRoute(t, n, strings.ReplaceAll(aRoute("X"), tt.old, tt.new))
+			e := new(echoService)
+			n := startLone(t, withService(e))
+			e.waitReady(t)
+			p := dialRoute(t, n, strings.ReplaceAll(routeHandshake("X"), tt.old, tt.new))
 			p.Send("PONG\r\nRS+ $G x\r\n")
 			wiretest.Eventually(t, "the interest is known", func() bool { return n.Index(GlobalAccount).Subscriptions == 1 })
-			for p.Line() != "PING" {
-			}
-			c := dial(t, n, wiretest.ConnectQuiet+"HPUB x "+with(tt.more))
+			readUntil(p, "PING")
+			c := dial(t, n, wiretest.ConnectQuiet+wiretest.HPub("x", "hi", tt.headers...))
 			c.Sync()
 			p.Send("PING\r\n")
 			var got strings.Builder
@@ -64,34 +59,31 @@ func TestTraceAtPeers(t *testing.T) {
 				t.Fatalf("the trace is %s, %v", text, err)
 			}
 			if eg := eventOf(t, e.traced[0].Events[1]); eg.Error != tt.why || eg.Name != "X" || eg.Hop != "1" {
-				t.Errorf("the trace tells %+v", eg)
+				t.Errorf("trace event = %+v", eg)
 			}
 		})
 	}
 }
 
-// TestTraceDests has a peer and a client ask for traces, at subjects that other peers may not take.
-func TestTraceDests(t *testing.T) {
-	e := new(parrot)
-	n := startLone(t, withParrot(e))
-	e.ready(t)
-	p := dialRoute(t, n, aRoute("X"))
+// TestInvalidTraceDestinations checks that trace destinations that a peer might reject are ignored, whether a
+// client or a peer sends them.
+func TestInvalidTraceDestinations(t *testing.T) {
+	e := new(echoService)
+	n := startLone(t, withService(e))
+	e.waitReady(t)
+	p := dialRoute(t, n, routeHandshake("X"))
 	p.Send("PONG\r\n")
-	for p.Line() != "PING" {
-	}
+	readUntil(p, "PING")
 	c := dial(t, n, wiretest.ConnectQuiet)
 	longest := n.options().MaxControlLine
 	for _, dest := range []string{strings.Repeat("a", longest+1), strings.Repeat("a", 1<<19), "a.*", "a b c", "a\tb", "a 0\n\nMSG",
 		strings.Repeat("a", longest)} {
-		headers := "NATS/1.0\r\nNats-Trace-Dest: " + dest + "\r\n\r\n"
-		size := fmt.Sprintf("x %[1]d %[1]d\r\n", len(headers))
-		c.Send("HPUB " + size + headers + "\r\n")
-		p.Send("HMSG $G " + size + headers + "\r\n")
+		c.Send(wiretest.HPub("x", "", "Nats-Trace-Dest: "+dest))
+		p.Send(wiretest.HMsg("$G x", "", "Nats-Trace-Dest: "+dest))
 	}
 	c.Sync()
 	p.Send("PING\r\n")
-	for p.Line() != "PONG" {
-	}
+	readUntil(p, "PONG")
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.traced) != 2 {
@@ -99,28 +91,27 @@ func TestTraceDests(t *testing.T) {
 	}
 }
 
-// TestTraceGoesWhereItsSenderMayPublish has mappings replace the subject that a client wants to be told by. What
-// they make of it counts, as for a message.
-func TestTraceGoesWhereItsSenderMayPublish(t *testing.T) {
-	e := new(parrot)
+// TestTraceDestinationPermissions checks that publish permissions apply to every subject that the trace
+// destination can be mapped to.
+func TestTraceDestinationPermissions(t *testing.T) {
+	e := new(echoService)
 	n := startNode(t, Options{
-		Authenticator: users(t, auth.User{Name: "u", Permissions: only([]string{"x", "ok.>", "in.*"}, nil)}),
+		Authenticator: users(t, auth.User{Name: "u", Permissions: allowOnly([]string{"x", "ok.>", "in.*"}, nil)}),
 		Accounts: []AccountOptions{{Name: GlobalAccount, Mappings: []Mapping{
 			{Subject: "in.*", Destinations: []MappedTo{{Subject: "orders.$1", Weight: 100}}},
 			{Subject: "other.*", Destinations: []MappedTo{{Subject: "ok.$1", Weight: 100}}},
 			{Subject: "ok.half", Destinations: []MappedTo{{Subject: "orders.half", Weight: 1}}},
 			{Subject: "rest", Destinations: []MappedTo{{Subject: "ok.rest", Weight: 99}}},
 		}}},
-	}, withParrot(e))
-	c := dial(t, n, as("u"))
+	}, withService(e))
+	c := dial(t, n, connectAs("u"))
 	for _, tt := range []struct {
 		dest    string
 		allowed bool
 	}{
 		{"ok.x", true}, {"orders.x", false}, {"in.x", false}, {"other.x", true}, {"ok.half", false}, {"rest", false},
 	} {
-		headers := "NATS/1.0\r\nNats-Trace-Dest: " + tt.dest + "\r\n\r\n"
-		c.Send(fmt.Sprintf("HPUB x %[1]d %[1]d\r\n%[2]s\r\n", len(headers), headers))
+		c.Send(wiretest.HPub("x", "", "Nats-Trace-Dest: "+tt.dest))
 		if !tt.allowed {
 			if got := c.Line(); !strings.HasPrefix(got, "-ERR 'Permissions Violation for Publish to") {
 				t.Errorf("a trace to %s leads to %q", tt.dest, got)
@@ -136,34 +127,33 @@ func TestTraceGoesWhereItsSenderMayPublish(t *testing.T) {
 	}
 }
 
-// TestTraceBeforeInfo has a peer send and be sent messages that are traced before it has said who it is.
+// TestTraceBeforeInfo exchanges traced messages with a peer that has not sent INFO yet.
 func TestTraceBeforeInfo(t *testing.T) {
-	e := new(parrot)
-	n := startLone(t, withParrot(e))
-	e.ready(t)
-	const message = "x 33 33\r\nNATS/1.0\r\nNats-Trace-Dest: to\r\n\r\n\r\n"
-	p := dialRoute(t, n, `CONNECT {"headers":true,"name":"X","cluster":"C"}`+"\r\nRS+ $G x\r\nHMSG $G "+message)
+	e := new(echoService)
+	n := startLone(t, withService(e))
+	e.waitReady(t)
+	const header = "Nats-Trace-Dest: to"
+	p := dialRoute(t, n, `CONNECT {"headers":true,"name":"X","cluster":"C"}`+"\r\nRS+ $G x\r\n"+wiretest.HMsg("$G x", "", header))
 	defer p.Conn.Close()
-	wiretest.Eventually(t, "it is traced", func() bool {
+	wiretest.Eventually(t, "the message is traced", func() bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		return len(e.traced) == 1
 	})
-	dial(t, n, wiretest.ConnectQuiet+"HPUB "+message).Sync()
+	dial(t, n, wiretest.ConnectQuiet+wiretest.HPub("x", "", header)).Sync()
 }
 
-// TestTraceLeavesNothing has requests to another account traced, and checks that no answers are awaited for
-// what nobody gets.
-func TestTraceLeavesNothing(t *testing.T) {
-	e := new(parrot)
+// TestTraceOnlyLeavesNoPendingReplies traces requests to another account without delivering them.
+func TestTraceOnlyLeavesNoPendingReplies(t *testing.T) {
+	e := new(echoService)
 	accounts := tenants()
-	accounts[0].Exports[3].AllowTrace = true // of list.*
-	n := startNode(t, Options{Authenticator: byName{}, Accounts: accounts}, withParrot(e))
-	service := dial(t, n, as("A")+"SUB help 1\r\nSUB list.* 2\r\n")
+	accounts[0].Exports[3].AllowTrace = true // the export list.*
+	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: accounts}, withService(e))
+	service := dial(t, n, connectAs("A")+"SUB help 1\r\nSUB list.* 2\r\n")
 	service.Sync()
-	c := dial(t, n, as("B"))
+	c := dial(t, n, connectAs("B"))
 	for _, request := range []string{"a.help", "list.1", "list.2"} {
-		c.Send("HPUB " + request + " answer 56 56\r\nNATS/1.0\r\nNats-Trace-Dest: to\r\nNats-Trace-Only: true\r\n\r\n\r\n")
+		c.Send(wiretest.HPub(request+" answer", "", "Nats-Trace-Dest: to", "Nats-Trace-Only: true"))
 	}
 	c.Sync()
 	service.Sync()
@@ -183,23 +173,24 @@ func TestTraceLeavesNothing(t *testing.T) {
 		got = append(got, types)
 	}
 	if want := []string{" A", " A A:list.*", " A A:list.*"}; !slices.Equal(got, want) {
-		t.Errorf("the traces tell %q, want %q", got, want)
+		t.Errorf("traces = %q, want %q", got, want)
 	}
 	if left := pendingReplies(n); len(left) > 0 {
 		t.Errorf("responses are still awaited: %v", left)
 	}
 }
 
-// TestTraceSampling has some of the messages traced that others trace. Those that are left out say so.
+// TestTraceSampling checks that a share of the messages with a Traceparent header is traced, and that the
+// rest are marked as not traced.
 func TestTraceSampling(t *testing.T) {
 	const messages = 2_000
-	e := new(parrot)
-	n := startNode(t, Options{Authenticator: byName{}, Accounts: []AccountOptions{
+	e := new(echoService)
+	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: []AccountOptions{
 		{Name: "A", TraceDest: "told", TraceSampling: 10}, {Name: "B", TraceDest: "told"},
-	}}, withParrot(e))
-	for account, most := range map[string]int{"A": messages / 5, "B": messages} {
-		c := dial(t, n, as(account)+"SUB x 1\r\n")
-		c.Send(strings.Repeat("HPUB x 36 36\r\nNATS/1.0\r\nTraceparent: 00-a-b-01\r\n\r\n\r\n", messages) + "PING\r\n")
+	}}, withService(e))
+	for account, limit := range map[string]int{"A": messages / 5, "B": messages} {
+		c := dial(t, n, connectAs(account)+"SUB x 1\r\n")
+		c.Send(strings.Repeat(wiretest.HPub("x", "", "Traceparent: 00-a-b-01"), messages) + "PING\r\n")
 		disabled := 0
 		for line := ""; line != "PONG"; line = c.Line() {
 			if line == "Nats-Trace-Dest: trace disabled" {
@@ -210,13 +201,13 @@ func TestTraceSampling(t *testing.T) {
 		traced := len(e.traced)
 		e.traced = nil
 		e.mu.Unlock()
-		if traced == 0 || traced > most || traced+disabled != messages {
-			t.Errorf("of %d messages in %s %d are traced, and %d are not to be", messages, account, traced, disabled)
+		if traced == 0 || traced > limit || traced+disabled != messages {
+			t.Errorf("%d messages in %s: %d traced, %d marked as disabled", messages, account, traced, disabled)
 		}
 	}
 }
 
-// TestTraceWithoutService checks that a node which cannot tell anything treats all messages alike.
+// TestTraceWithoutService checks that a node without a system service ignores trace headers.
 func TestTraceWithoutService(t *testing.T) {
 	n := startLone(t)
 	nc, err := net.Dial("tcp", n.ClusterAddr().String())
@@ -230,12 +221,12 @@ func TestTraceWithoutService(t *testing.T) {
 		t.Fatal(err)
 	}
 	if proto := info.Proto; proto >= pubsub.TraceProto {
-		t.Errorf("it tells peers that it speaks version %d", proto)
+		t.Errorf("the node announces protocol %d, which implies tracing", proto)
 	}
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB x 1\r\n")
-	const message = "x %s56 58\r\nNATS/1.0\r\nNats-Trace-Dest: to\r\nNats-Trace-Only: true\r\n\r\nhi\r\n"
-	c.Send("HPUB " + fmt.Sprintf(message, ""))
-	c.Want("HMSG " + fmt.Sprintf(message, "1 "))
+	headers := []string{"Nats-Trace-Dest: to", "Nats-Trace-Only: true"}
+	c.Send(wiretest.HPub("x", "hi", headers...))
+	c.Want(wiretest.HMsg("x 1", "hi", headers...))
 	c.Sync()
 }
 

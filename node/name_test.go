@@ -13,7 +13,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-func TestNodeWithoutNameIsCalledByHostAndPort(t *testing.T) {
+func TestDefaultNameIsHostAndPort(t *testing.T) {
 	log := new(wiretest.Log)
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	host, err := os.Hostname()
@@ -22,7 +22,7 @@ func TestNodeWithoutNameIsCalledByHostAndPort(t *testing.T) {
 	}
 	want := hostAndPort(host, n.Addr().(*net.TCPAddr).Port)
 	if n.Name() != want || !strings.HasSuffix(want, ":"+strconv.Itoa(n.Addr().(*net.TCPAddr).Port)) {
-		t.Errorf("it is called %q, want %q", n.Name(), want)
+		t.Errorf("name = %q, want %q", n.Name(), want)
 	}
 	if !strings.Contains(log.String(), "Name:     "+want) {
 		t.Errorf("the log does not have %q:\n%s", want, log)
@@ -43,9 +43,9 @@ func TestHostAndPort(t *testing.T) {
 	}
 }
 
-// TestTwoHostsMayBeCalledTheSame has a server join that has the same host name and port: neither has a name, so neither
-// has to end.
-func TestTwoHostsMayBeCalledTheSame(t *testing.T) {
+// TestGeneratedNamesMayCollide connects a peer with the same host name and port. Neither server has a
+// configured name, so neither has to stop.
+func TestGeneratedNamesMayCollide(t *testing.T) {
 	n := startPeer(t, "", ClusterOptions{Name: "C"}, nil)
 	id := strings.Repeat("A", 56)
 	p := dialRoute(t, n, fmt.Sprintf(`CONNECT {"name":"%[1]s","cluster":"C"}`+"\r\n"+
@@ -55,11 +55,11 @@ func TestTwoHostsMayBeCalledTheSame(t *testing.T) {
 	p.Send("PONG\r\n")
 	wiretest.Eventually(t, "there is a route", func() bool { return len(n.Routes()) == 1 })
 	if got := n.Routes()[0].RemoteName; got != n.Name() || n.Err() != nil {
-		t.Errorf("the other one is called %q, want %q; %v", got, n.Name(), n.Err())
+		t.Errorf("peer name = %q, want %q; %v", got, n.Name(), n.Err())
 	}
 }
 
-// TestMembersWithoutNames checks what nodes call each other that have no names.
+// TestMembersWithoutNames checks the names that are shown for unnamed peers.
 func TestMembersWithoutNames(t *testing.T) {
 	a := startPeer(t, "", ClusterOptions{GossipProfile: membership.Local}, nil)
 	b := startPeer(t, "", ClusterOptions{GossipProfile: membership.Local}, []*Node{a})
@@ -75,19 +75,19 @@ func TestMembersWithoutNames(t *testing.T) {
 			t.Errorf("the member is %+v, want it to be called %q", m, other.Name())
 		}
 	}
-	// A nats-server without a name is called by its address.
+	// An unnamed nats-server is shown by its address.
 	joinRoute(t, a, "X")
 	if got := a.Routes()[1].RemoteName; got != "10.0.0.1:4222" {
 		t.Errorf("a nats-server without a name is called %q", got)
 	}
 }
 
-// TestNamelessClusterInTheLog starts a server without a name for its cluster. The one that it invents is of no use to
-// anybody, as that of another server may replace it.
-func TestNamelessClusterInTheLog(t *testing.T) {
+// TestGeneratedClusterNameIsNotLogged starts a node without a cluster name. The generated name is useless in
+// the log, because a peer's name may replace it.
+func TestGeneratedClusterNameIsNotLogged(t *testing.T) {
 	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	if got := log.String(); strings.Contains(got, n.ClusterName()) || !strings.Contains(got, "Cluster name was not configured") {
-		t.Errorf("its cluster is called %q:\n%s", n.ClusterName(), got)
+		t.Errorf("cluster name %q, log:\n%s", n.ClusterName(), got)
 	}
 }

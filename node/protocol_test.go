@@ -8,8 +8,8 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// dialogue is one exchange with a fresh node: what a client sends, and all that it receives.
-// The differential tests in compat hold hundreds; these are the ones without which nothing works.
+// dialogues are exchanges with a fresh node: the client's input and the complete output. They cover the
+// basics; the differential tests in compat have hundreds more.
 var dialogues = []struct {
 	name string
 	send string
@@ -67,7 +67,7 @@ func TestDialogues(t *testing.T) {
 				if pieces {
 					for i := range len(d.send) {
 						if _, err := p.Conn.Write([]byte{d.send[i]}); err != nil {
-							break // the node may have refused what came before
+							break // the node may already have closed the connection
 						}
 					}
 				} else {
@@ -80,7 +80,7 @@ func TestDialogues(t *testing.T) {
 				p.Want(d.want)
 				p.Send("PING\r\n")
 				if line := p.Line(); line != "PONG" {
-					t.Fatalf("got %q behind what was expected", line)
+					t.Fatalf("unexpected extra line %q", line)
 				}
 			})
 		}
@@ -97,8 +97,8 @@ func TestInfoAfterFirstPong(t *testing.T) {
 	p.Sync()
 }
 
-// TestInfoComesWithFirstPong has the second INFO arrive in one piece with the first PONG: clients take one that
-// comes apart for news.
+// TestInfoComesWithFirstPong checks that the first PONG and the second INFO arrive in one read. Clients treat
+// a separate INFO as a cluster update.
 func TestInfoComesWithFirstPong(t *testing.T) {
 	n := startNode(t, Options{})
 	buf := make([]byte, 4096)
@@ -115,16 +115,16 @@ func TestInfoComesWithFirstPong(t *testing.T) {
 
 func TestAdvertiseReachesConnectedClients(t *testing.T) {
 	n := startNode(t, Options{})
-	told := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
-	told.Want("PONG\r\n")
-	told.Line()
+	notified := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
+	notified.Want("PONG\r\n")
+	notified.Line()
 	tooOld := dial(t, n, wiretest.ConnectQuiet)
 	tooOld.Sync()
 	tooEarly := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\n")
 	if err := n.Advertise("broker.example:4333"); err != nil {
 		t.Fatal(err)
 	}
-	if line := told.Line(); !strings.Contains(line, `"host":"broker.example","port":4333`) {
+	if line := notified.Line(); !strings.Contains(line, `"host":"broker.example","port":4333`) {
 		t.Errorf("got %q, want the new address", line)
 	}
 	tooOld.Sync()
@@ -132,11 +132,11 @@ func TestAdvertiseReachesConnectedClients(t *testing.T) {
 	tooEarly.Want("PONG\r\n")
 }
 
-func TestHeadersAreCutForOldClients(t *testing.T) {
+func TestHeadersAreStrippedForOldClients(t *testing.T) {
 	n := startNode(t, Options{})
 	old := dial(t, n, `CONNECT {"verbose":false}`+"\r\nSUB a 7\r\n")
 	old.Sync()
-	p := dial(t, n, wiretest.ConnectQuiet+"HPUB a rr 22 24\r\nNATS/1.0\r\nFoo: Bar\r\n\r\nhi\r\n")
+	p := dial(t, n, wiretest.ConnectQuiet+wiretest.HPub("a rr", "hi", "Foo: Bar"))
 	p.Sync()
 	old.Want("MSG a 7 rr 2\r\nhi\r\n")
 }
@@ -181,7 +181,7 @@ func TestStaleConnection(t *testing.T) {
 }
 
 func TestAnsweringPingKeepsConnection(t *testing.T) {
-	// So many may be out that a test which has to wait for a processor is not stale.
+	// Allow many outstanding pings, so that a busy CPU cannot make the connection stale.
 	const out = 100
 	p := dial(t, startNode(t, Options{PingInterval: 10 * time.Millisecond, MaxPingsOut: out}), wiretest.ConnectQuiet)
 	for range out + 5 {

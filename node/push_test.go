@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// TestPushedMessagesThroughImports has a peer send what a stream pushes to an account that exports it. Clients of
-// the account that imports it see the subject under which it was published, however long the others are.
+// TestPushedMessagesThroughImports sends JetStream push messages from a peer to an exporting account.
+// Importers must see the original subject, whatever the length of the delivery subject.
 func TestPushedMessagesThroughImports(t *testing.T) {
 	n := startNode(t, Options{
 		ServerName:    "n",
-		Authenticator: byName{},
+		Authenticator: accountPerUser{},
 		Accounts: []AccountOptions{
 			{Name: "A", Exports: []Export{{Subject: "deliver.>"}}},
 			{Name: "B", Imports: []Import{{Account: "A", Subject: "deliver.>", To: "d.>"}}},
@@ -19,7 +19,7 @@ func TestPushedMessagesThroughImports(t *testing.T) {
 		},
 		Cluster: ClusterOptions{Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true},
 	})
-	p := dialRoute(t, n, aRoute("X")+"PONG\r\n")
+	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\n")
 	long := "orders.of.a.customer.with.a.long.name"
 	const ack = "$JS.ACK.S.C.1.1.1.17.4"
 	for i, tt := range []struct{ user, subject string }{
@@ -30,10 +30,10 @@ func TestPushedMessagesThroughImports(t *testing.T) {
 	} {
 		for _, sid := range []string{"1", strings.Repeat("7", 60)} {
 			t.Run(tt.user+" "+tt.subject+" "+sid, func(t *testing.T) {
-				group := fmt.Sprint("group-", i, "-", len(sid)) // which no client before this one was in
-				c := dial(t, n, as(tt.user)+"SUB "+tt.subject+" "+sid+"\r\nSUB "+tt.subject+" "+group+" q"+sid+"\r\n")
+				group := fmt.Sprint("group-", i, "-", len(sid)) // unique to this subtest
+				c := dial(t, n, connectAs(tt.user)+"SUB "+tt.subject+" "+sid+"\r\nSUB "+tt.subject+" "+group+" q"+sid+"\r\n")
 				c.Sync()
-				for range 3 { // the later ones are remembered
+				for range 3 { // later messages use the cache
 					p.Send("RMSG A deliver." + long + " " + ack + "@ev.0 2\r\nhi\r\n")
 					c.Want("MSG ev.0 " + sid + " " + ack + " 2\r\nhi\r\n")
 					p.Send("HMSG A deliver." + long + " + " + ack + "@ev.0 " + group + " 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")

@@ -1,52 +1,18 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
-	"shoal/membership"
 	"shoal/node/auth"
 	"shoal/wire"
 	"shoal/wire/wiretest"
 )
-
-// reload changes the options of a node.
-func reload(t testing.TB, n *Node, change func(*Options)) {
-	t.Helper()
-	o := *n.options()
-	change(&o)
-	if err := n.Reload(t.Context(), o); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// users returns who may connect, each with the password "p".
-func users(t testing.TB, list ...auth.User) Authenticator {
-	t.Helper()
-	for i := range list {
-		if list[i].Password == "" {
-			list[i].Password = "p"
-		}
-	}
-	return mustUsers(t, auth.Config{Users: list})
-}
-
-// only allows some subjects for publishing, and others for subscribing.
-func only(publish, subscribe []string) *auth.Permissions {
-	return &auth.Permissions{
-		Publish:   auth.SubjectRules{Allow: publish},
-		Subscribe: auth.SubjectRules{Allow: subscribe},
-	}
-}
 
 func TestReloadIsAllOrNothing(t *testing.T) {
 	n := startNode(t, Options{Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, Name: "C"}})
@@ -125,17 +91,17 @@ func TestReloadOfLimits(t *testing.T) {
 
 func TestReloadOfUsers(t *testing.T) {
 	accounts := []AccountOptions{{Name: "A"}, {Name: "B"}}
-	who := []auth.User{
+	list := []auth.User{
 		{Name: "stays", Account: "A"},
 		{Name: "goes", Account: "A"},
 		{Name: "new secret", Account: "A"},
 		{Name: "moves", Account: "A"},
 		{Name: "loses", Account: "B"},
 	}
-	n := startNode(t, Options{Accounts: accounts, Authenticator: users(t, who...)})
+	n := startNode(t, Options{Accounts: accounts, Authenticator: users(t, list...)})
 	clients := make(map[string]*wiretest.Conn)
-	for _, u := range who {
-		c := dial(t, n, as(u.Name)+"SUB x 1\r\n")
+	for _, u := range list {
+		c := dial(t, n, connectAs(u.Name)+"SUB x 1\r\n")
 		c.Sync()
 		clients[u.Name] = c
 	}
@@ -149,15 +115,15 @@ func TestReloadOfUsers(t *testing.T) {
 			c.WantEnd("")
 		}
 	}
-	dial(t, n, as("fresh")+"PUB x 2\r\nhi\r\n").Sync()
+	dial(t, n, connectAs("fresh")+"PUB x 2\r\nhi\r\n").Sync()
 	clients["stays"].Want(wiretest.Msg("x", "1", "hi"))
-	dial(t, n, as("goes")).WantEnd("-ERR 'Authorization Violation'\r\n")
+	dial(t, n, connectAs("goes")).WantEnd("-ERR 'Authorization Violation'\r\n")
 
-	t.Run("nobody has to log in", func(t *testing.T) {
-		g := dial(t, n, as("moves"))
+	t.Run("authentication removed", func(t *testing.T) {
+		g := dial(t, n, connectAs("moves"))
 		g.Sync()
 		reload(t, n, func(o *Options) { o.Authenticator = nil; o.Accounts = nil })
-		clients["stays"].WantEnd("") // has an account of which nothing is left
+		clients["stays"].WantEnd("") // its account was removed
 		g.Sync()
 		reload(t, n, func(o *Options) { o.Authenticator = users(t, auth.User{Name: "moves"}) })
 		g.WantEnd("")
@@ -166,15 +132,15 @@ func TestReloadOfUsers(t *testing.T) {
 
 func TestReloadOfPermissions(t *testing.T) {
 	mayAll := auth.User{Name: "all"}
-	n := startNode(t, Options{Authenticator: users(t, mayAll, auth.User{Name: "u", Permissions: only([]string{"p"}, []string{"a", "b", "c.>"})})})
-	c := dial(t, n, as("u")+"SUB a 1\r\nSUB b q 2\r\nSUB c.> 3\r\n")
+	n := startNode(t, Options{Authenticator: users(t, mayAll, auth.User{Name: "u", Permissions: allowOnly([]string{"p"}, []string{"a", "b", "c.>"})})})
+	c := dial(t, n, connectAs("u")+"SUB a 1\r\nSUB b q 2\r\nSUB c.> 3\r\n")
 	c.Sync()
-	c.Send("PUB s 0\r\n\r\nPUB s 0\r\n\r\nPUB p 0\r\n\r\n") // what may be published is remembered
+	c.Send("PUB s 0\r\n\r\nPUB s 0\r\n\r\nPUB p 0\r\n\r\n") // fills the permission cache
 	for range 2 {
 		c.Want("-ERR 'Permissions Violation for Publish to \"s\"'\r\n")
 	}
 	c.Sync()
-	narrowed := only([]string{"s"}, []string{"c.>"})
+	narrowed := allowOnly([]string{"s"}, []string{"c.>"})
 	narrowed.Subscribe.Deny = []string{"c.d"}
 	reload(t, n, func(o *Options) {
 		o.Authenticator = users(t, mayAll, auth.User{Name: "u", Permissions: narrowed})
@@ -188,13 +154,13 @@ func TestReloadOfPermissions(t *testing.T) {
 	if !slices.Equal(lines, want) {
 		t.Errorf("got %q, want %q", lines, want)
 	}
-	dial(t, n, as("all")+"PUB a 0\r\n\r\nPUB b 0\r\n\r\nPUB c.d 0\r\n\r\nPUB c.e 2\r\nhi\r\n").Sync()
+	dial(t, n, connectAs("all")+"PUB a 0\r\n\r\nPUB b 0\r\n\r\nPUB c.d 0\r\n\r\nPUB c.e 2\r\nhi\r\n").Sync()
 	c.Want(wiretest.Msg("c.e", "3", "hi"))
 	c.Send("PUB s 0\r\n\r\nPUB p 0\r\n\r\n")
 	c.Want("-ERR 'Permissions Violation for Publish to \"p\"'\r\n")
 	c.Sync()
 	reload(t, n, func(o *Options) { o.Authenticator = users(t, mayAll, auth.User{Name: "u"}) })
-	dial(t, n, as("all")+"PUB c.d 2\r\nhi\r\n").Sync()
+	dial(t, n, connectAs("all")+"PUB c.d 2\r\nhi\r\n").Sync()
 	c.Want(wiretest.Msg("c.d", "3", "hi"))
 	c.Send("SUB a 1\r\nPUB a 1\r\nx\r\n")
 	c.Want(wiretest.Msg("a", "1", "x"))
@@ -205,10 +171,10 @@ func TestReloadOfPermissions(t *testing.T) {
 
 func TestReloadOfImports(t *testing.T) {
 	n := startTenants(t)
-	b := dial(t, n, as("B")+"SUB from.a.> 1\r\nSUB > 2\r\n")
+	b := dial(t, n, connectAs("B")+"SUB from.a.> 1\r\nSUB > 2\r\n")
 	b.Sync()
-	a := dial(t, n, as("A"))
-	heard := func(subject string, sids ...string) {
+	a := dial(t, n, connectAs("A"))
+	wantDelivery := func(subject string, sids ...string) {
 		t.Helper()
 		a.Send("PUB news.x 2\r\nhi\r\n")
 		a.Sync()
@@ -226,7 +192,7 @@ func TestReloadOfImports(t *testing.T) {
 		}
 		b.Sync()
 	}
-	heard("from.a.news.x", "1", "2")
+	wantDelivery("from.a.news.x", "1", "2")
 	withImports := func(list ...Import) {
 		t.Helper()
 		reload(t, n, func(o *Options) {
@@ -235,11 +201,11 @@ func TestReloadOfImports(t *testing.T) {
 		})
 	}
 	withImports()
-	heard("")
+	wantDelivery("")
 	withImports(Import{Account: "A", Subject: "news.>"})
-	heard("news.x", "2")
+	wantDelivery("news.x", "2")
 	withImports(Import{Account: "A", Subject: "news.*", To: "from.a.$1"})
-	heard("from.a.x", "1", "2")
+	wantDelivery("from.a.x", "1", "2")
 	b.Send("UNSUB 1\r\nUNSUB 2\r\n")
 	b.Sync()
 	if got := n.Index("").Subscriptions; got != 0 {
@@ -247,10 +213,11 @@ func TestReloadOfImports(t *testing.T) {
 	}
 }
 
-// TestReloadKeepsOtherImports has what comes by an import that stays not be missed because of others.
+// TestReloadKeepsOtherImports checks that unchanged imports keep their subscriptions, so that they miss no
+// message.
 func TestReloadKeepsOtherImports(t *testing.T) {
 	n := startTenants(t)
-	dial(t, n, as("B")+"SUB > 1\r\n").Sync()
+	dial(t, n, connectAs("B")+"SUB > 1\r\n").Sync()
 	for i, step := range []struct {
 		imports           []Import
 		inserted, removed uint64
@@ -266,14 +233,14 @@ func TestReloadKeepsOtherImports(t *testing.T) {
 		})
 		after := n.Index("A")
 		if in, out := after.Inserted-before.Inserted, after.Removed-before.Removed; in != step.inserted || out != step.removed {
-			t.Errorf("step %d: %d subscriptions came and %d went, want %d and %d", i, in, out, step.inserted, step.removed)
+			t.Errorf("step %d: %d subscriptions inserted and %d removed, want %d and %d", i, in, out, step.inserted, step.removed)
 		}
 	}
 }
 
 func TestReloadLosesNothing(t *testing.T) {
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "A", Account: "A"}, auth.User{Name: "B", Account: "B"}), Accounts: tenants()})
-	b := dial(t, n, as("B")+"SUB from.a.news.> 1\r\n")
+	b := dial(t, n, connectAs("B")+"SUB from.a.news.> 1\r\n")
 	b.Sync()
 	const messages = 2000
 	var wg sync.WaitGroup
@@ -291,12 +258,12 @@ func TestReloadLosesNothing(t *testing.T) {
 				accounts[1].Imports = append(accounts[1].Imports, Import{Account: "A", Subject: "price.a.b", To: "other"})
 			}
 			reload(t, n, func(o *Options) {
-				o.Authenticator = users(t, auth.User{Name: "A", Account: "A"}, auth.User{Name: "B", Account: "B", Permissions: only(nil, []string{"from.>"})})
+				o.Authenticator = users(t, auth.User{Name: "A", Account: "A"}, auth.User{Name: "B", Account: "B", Permissions: allowOnly(nil, []string{"from.>"})})
 				o.Accounts = accounts
 			})
 		}
 	})
-	a := dial(t, n, as("A"))
+	a := dial(t, n, connectAs("A"))
 	for i := range messages {
 		text := fmt.Sprint(i)
 		a.Send(fmt.Sprintf("PUB news.x %d\r\n%s\r\n", len(text), text))
@@ -305,8 +272,8 @@ func TestReloadLosesNothing(t *testing.T) {
 	close(stop)
 }
 
-// TestReloadWhileClientsComeAndGo has what remains be as if the last options had held from the start.
-func TestReloadWhileClientsComeAndGo(t *testing.T) {
+// TestReloadDuringChurn checks that clients that connect and disconnect during reloads leave no state behind.
+func TestReloadDuringChurn(t *testing.T) {
 	accounts := tenants()
 	accounts[1].Limits = AccountLimits{}
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "B", Account: "B"}), Accounts: accounts})
@@ -321,7 +288,7 @@ func TestReloadWhileClientsComeAndGo(t *testing.T) {
 				}
 				go func() { _, _ = io.Copy(io.Discard, nc) }() // ends with nc
 				nc.SetWriteDeadline(time.Now().Add(wiretest.Timeout))
-				_, _ = io.WriteString(nc, as("B")+"SUB > 1\r\nSUB from.> q 2\r\nSUB x 3\r\nUNSUB 3\r\n")
+				_, _ = io.WriteString(nc, connectAs("B")+"SUB > 1\r\nSUB from.> q 2\r\nSUB x 3\r\nUNSUB 3\r\n")
 				nc.Close()
 			}
 		})
@@ -332,7 +299,7 @@ func TestReloadWhileClientsComeAndGo(t *testing.T) {
 			var p *auth.Permissions
 			if i%2 == 0 {
 				o.Accounts[1].Imports = nil
-				p = only(nil, []string{"from.>"})
+				p = allowOnly(nil, []string{"from.>"})
 			}
 			o.Authenticator = users(t, auth.User{Name: "B", Account: "B", Permissions: p})
 		})
@@ -341,164 +308,4 @@ func TestReloadWhileClientsComeAndGo(t *testing.T) {
 	wiretest.Eventually(t, "no client is left", func() bool { return len(connections(n, ConnectionOpen)) == 0 })
 	wiretest.Eventually(t, "no subscription is left", func() bool { return n.Index("").Subscriptions == 0 })
 	waitForEmptyAccounts(t, n)
-}
-
-// TestReloadEqualsRestart compares a node that was reloaded, and a client of it that was there before, with
-// one that was started with the same options.
-func TestReloadEqualsRestart(t *testing.T) {
-	names := []string{"A", "B", "C"}
-	subjectList := []string{"x", "news.x", "news.y", "from.a.news.x", "price.1.2", "cost.2.1", "old.1", "new.1"}
-	patterns := append([]string{">", "news.*", "from.>"}, subjectList...)
-	draw := func(t *rapid.T, label string) func(*Options) {
-		some := func(what string) []string {
-			return rapid.SliceOfNDistinct(rapid.SampledFrom(patterns), 0, 3, rapid.ID).Draw(t, label+" "+what)
-		}
-		var list []auth.User
-		for _, name := range names {
-			u := auth.User{Name: name, Account: name, Password: "p"}
-			if rapid.Bool().Draw(t, label+" has permissions "+name) {
-				u.Permissions = &auth.Permissions{
-					Publish:   auth.SubjectRules{Allow: some("publish"), Deny: some("deny publish")},
-					Subscribe: auth.SubjectRules{Allow: some("subscribe"), Deny: some("deny subscribe")},
-				}
-			}
-			list = append(list, u)
-		}
-		accounts := tenants()
-		accounts[1].Limits = AccountLimits{}
-		accounts[1].Imports = rapid.Permutation(accounts[1].Imports).Draw(t, label+" imports")[:rapid.IntRange(0, 4).Draw(t, label+" number")]
-		if rapid.Bool().Draw(t, label+" no mappings") {
-			accounts[1].Mappings = nil
-		}
-		authenticator, err := auth.New(auth.Config{Users: list})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return func(o *Options) { o.Authenticator, o.Accounts = authenticator, accounts }
-	}
-	subscribing := func(user string) string {
-		b := as(user)
-		for i, p := range patterns {
-			b += fmt.Sprintf("SUB %s %d\r\n", p, i+1)
-		}
-		return b
-	}
-	// start runs a node with a client of each user, who subscribes to everything.
-	start := func(configure func(*Options)) (*Node, map[string]*wiretest.Conn) {
-		var o Options
-		configure(&o)
-		n := startNode(t, o)
-		clients := make(map[string]*wiretest.Conn)
-		for _, name := range names {
-			clients[name] = dial(t, n, subscribing(name)+"PING\r\n")
-			until(clients[name], "PONG")
-		}
-		return n, clients
-	}
-	// behaviour is what clients get when each user publishes to every subject.
-	behaviour := func(t testing.TB, n *Node, clients map[string]*wiretest.Conn) string {
-		var b strings.Builder
-		for _, from := range names {
-			p := dial(t, n, as(from))
-			p.Sync()
-			for _, s := range subjectList {
-				p.Send("PUB " + s + " 0\r\n\r\n")
-				p.Send("PING\r\n")
-				fmt.Fprintln(&b, from, s, until(p, "PONG"))
-				for _, to := range names {
-					clients[to].Send("PING\r\n")
-					got := until(clients[to], "PONG")
-					slices.Sort(got)
-					fmt.Fprintln(&b, to, got)
-				}
-			}
-			p.Conn.Close()
-		}
-		return b.String()
-	}
-	rapid.Check(t, func(rt *rapid.T) {
-		first, second := draw(rt, "first"), draw(rt, "second")
-		var got [2]string
-		func() {
-			n, clients := start(first)
-			defer n.Shutdown(context.Background())
-			behaviour(t, n, clients) // fills what is remembered
-			reload(t, n, second)
-			// A client that was there has lost what it may not have any more, and asks for what it may.
-			for name, c := range clients {
-				c.Send(strings.TrimPrefix(subscribing(name), as(name)) + "PING\r\n")
-				until(c, "PONG")
-			}
-			got[0] = behaviour(t, n, clients)
-		}()
-		func() {
-			n, clients := start(second)
-			defer n.Shutdown(context.Background())
-			got[1] = behaviour(t, n, clients)
-		}()
-		if got[0] != got[1] {
-			rt.Fatalf("after a reload:\n%s\nafter a start:\n%s", got[0], got[1])
-		}
-	})
-}
-
-// until returns the lines before one.
-func until(p *wiretest.Conn, last string) (lines []string) {
-	p.T.Helper()
-	for {
-		line := p.Line()
-		if line == last {
-			return lines
-		}
-		if line != "" { // an empty payload
-			lines = append(lines, line)
-		}
-	}
-}
-
-func TestReloadOfRoutes(t *testing.T) {
-	lone := func(name string) *Node {
-		return startPeer(t, name, ClusterOptions{Name: "C", NoGossip: true}, nil)
-	}
-	a, b, c := lone("a"), lone("b"), lone("c")
-	reload(t, a, func(o *Options) { o.Cluster.Routes = []*url.URL{routeURL(b)} })
-	waitForMesh(t, []*Node{a, b})
-	first := a.Routes()[0].ID
-	reload(t, a, func(o *Options) { o.Cluster.Routes = []*url.URL{routeURL(c)} })
-	wiretest.Eventually(t, "the configured route leads to c instead of b", func() bool {
-		// They know each other by now, so they may have another route, as servers of any mesh.
-		r := a.Routes()
-		return slices.ContainsFunc(r, func(r RouteInfo) bool { return r.RemoteName == "c" && r.Configured }) &&
-			!slices.ContainsFunc(r, func(r RouteInfo) bool { return r.ID == first })
-	})
-}
-
-func TestReloadOfClusterPassword(t *testing.T) {
-	secret := secretCluster()
-	a := startPeer(t, "a", secret, nil)
-	b := startPeer(t, "b", secret, []*Node{a})
-	waitForMesh(t, []*Node{a, b})
-	first := a.Routes()[0].ID
-	changed := func(o *Options) { o.Cluster.Password = "changed" }
-	reload(t, a, changed)
-	reload(t, b, changed)
-	wiretest.Eventually(t, "there is another route", func() bool {
-		r := a.Routes()
-		return len(r) == 1 && r[0].ID != first
-	})
-	waitForMesh(t, []*Node{a, b})
-}
-
-func TestReloadOfJoinAndKeys(t *testing.T) {
-	key := func(b byte) []byte { return []byte(strings.Repeat(string(b), 16)) }
-	alone := func(name string) *Node {
-		return startPeer(t, name, ClusterOptions{Name: "C", GossipProfile: membership.Local, GossipKeys: [][]byte{key('a')}}, nil)
-	}
-	a, b := alone("a"), alone("b")
-	reload(t, b, func(o *Options) { o.Cluster.Join = []string{a.ClusterAddr().String()} })
-	waitForMesh(t, []*Node{a, b})
-	reload(t, a, func(o *Options) { o.Cluster.GossipKeys = [][]byte{key('b'), key('a')} })
-	wiretest.Eventually(t, "b seals with the new key", func() bool { return string(b.Membership().Keyring().Keys()[0]) == string(key('b')) })
-	reload(t, b, func(o *Options) { o.Cluster.GossipKeys = [][]byte{key('b')} })
-	wiretest.Eventually(t, "a has forgotten the old key", func() bool { return len(a.Membership().Keyring().Keys()) == 1 })
 }

@@ -10,9 +10,8 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestReloadLetsGoOfWhatWas reloads several times, while clients come that stay. Nothing may hold what an older
-// configuration was made of.
-func TestReloadLetsGoOfWhatWas(t *testing.T) {
+// TestReloadReleasesOldOptions checks that long-lived clients do not keep earlier configurations in memory.
+func TestReloadReleasesOldOptions(t *testing.T) {
 	configured := func(i int) (Authenticator, []AccountOptions) {
 		extra := fmt.Sprintf("extra.%d.>", i)
 		here := &auth.Permissions{
@@ -36,7 +35,7 @@ func TestReloadLetsGoOfWhatWas(t *testing.T) {
 	}
 	authenticator, accounts := configured(0)
 	n := startNode(t, Options{Authenticator: authenticator, Accounts: accounts})
-	type past struct {
+	type snapshot struct {
 		options  weak.Pointer[Options]
 		users    weak.Pointer[auth.Users]
 		accounts weak.Pointer[AccountOptions]
@@ -45,23 +44,23 @@ func TestReloadLetsGoOfWhatWas(t *testing.T) {
 		return fmt.Sprintf(`CONNECT {"verbose":false,"headers":true,"user":%q,"pass":"p"}`+"\r\n", user)
 	}
 	dial(t, n, login("there")+"SUB ask 1\r\n").Sync()
-	var gone []past
+	var snapshots []snapshot
 	for i := range 5 {
 		p := dial(t, n, login("here")+"SUB in.> 1\r\nSUB in.a 2\r\nPUB m.x 0\r\n\r\nPUB m.ask r 0\r\n\r\n")
 		p.Sync()
 		p.Sync()
-		dial(t, n, "") // has not said who it is
-		gone = append(gone, past{
+		dial(t, n, "") // never logs in
+		snapshots = append(snapshots, snapshot{
 			weak.Make(n.options()),
 			weak.Make(n.options().Authenticator.(*auth.Users)),
 			weak.Make(&n.options().Accounts[0]),
 		})
 		reload(t, n, func(o *Options) { o.Authenticator, o.Accounts = configured(i + 1) })
 	}
-	wiretest.Eventually(t, "nothing holds what was", func() bool {
+	wiretest.Eventually(t, "the old options are garbage collected", func() bool {
 		runtime.GC()
-		for _, was := range gone {
-			if was.options.Value() != nil || was.users.Value() != nil || was.accounts.Value() != nil {
+		for _, s := range snapshots {
+			if s.options.Value() != nil || s.users.Value() != nil || s.accounts.Value() != nil {
 				return false
 			}
 		}

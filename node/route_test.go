@@ -1,78 +1,29 @@
 package node
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"net"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"shoal/node/pubsub"
 	"shoal/wire/wiretest"
 )
 
-// aRoute is what a server that is no shoal node sends when it dials, with its ID and cluster.
-func aRoute(id string) string {
-	return fmt.Sprintf(`CONNECT {"echo":true,"headers":true,"name":"%[1]s","cluster":"C","lnoc":true,"ln":true}`+"\r\n"+
-		`INFO {"server_id":"%[1]s","server_name":"%[1]s","version":"2.15.2","proto":3,"host":"127.0.0.1","port":1,`+
-		`"headers":true,"cluster":"C","lnoc":true,"ln":true,"connect_urls":["10.0.0.1:4222"]}`+"\r\n", id)
-}
-
-// startLone runs a node of cluster C without peers.
-func startLone(t testing.TB, tune ...func(*Node)) *Node {
-	return startPeer(t, "n", ClusterOptions{Name: "C"}, nil, tune...)
-}
-
-// dialRoute connects to the port for routes, swallows INFO and sends what is given.
-func dialRoute(t testing.TB, n *Node, send string) *wiretest.Conn {
-	t.Helper()
-	nc, err := net.Dial("tcp", n.ClusterAddr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return wiretest.Open(t, nc, send)
-}
-
-// joinRoute makes a route as a server that is no shoal node does, up to where both are registered,
-// and wants the node to announce the lines given.
-func joinRoute(t testing.TB, n *Node, id string, interest ...string) *wiretest.Conn {
-	t.Helper()
-	p := dialRoute(t, n, aRoute(id))
-	p.Want("PING\r\n")
-	p.Send("PONG\r\n")
-	got := make(map[string]bool)
-	for range interest {
-		got[p.Line()] = true
-	}
-	for _, line := range interest {
-		if !got[line] {
-			t.Fatalf("announced %v, want %q", got, line)
-		}
-	}
-	p.Sync()
-	return p
-}
-
-// TestRouteTakesLongLines has a peer pass on a subject that is as long as those of clients may be, and then
-// a message for many queue groups with long names.
-func TestRouteTakesLongLines(t *testing.T) {
+// TestRouteAcceptsLongLines routes the longest subject that a client may use, and then a message for many
+// queue groups with long names.
+func TestRouteAcceptsLongLines(t *testing.T) {
 	n := startNode(t, Options{MaxControlLine: 1 << 20, Cluster: ClusterOptions{
 		Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
-	p := dialRoute(t, n, aRoute("X")+"PONG\r\n")
-	for p.Line() != "PING" {
-	}
+	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\n")
+	readUntil(p, "PING")
 	p.Send("RMSG $G " + strings.Repeat("a", 1<<20) + " 2\r\nhi\r\n" +
 		"RMSG $G a |" + strings.Repeat(" "+strings.Repeat("q", 4000), 1000) + " 2\r\nhi\r\nPING\r\n")
-	for p.Line() != "PONG" {
-	}
+	readUntil(p, "PONG")
 }
 
-// TestRouteTakesLongMessages has a peer pass on a message that is as long as those of clients may be, with
-// headers that it has added.
-func TestRouteTakesLongMessages(t *testing.T) {
+// TestRouteAcceptsLargeMessages routes a message slightly above the payload limit, as a peer does after it
+// adds headers.
+func TestRouteAcceptsLargeMessages(t *testing.T) {
 	const size = pubsub.MaxRoutedPayload + 1<<10
 	n := startNode(t, Options{MaxPayload: pubsub.MaxRoutedPayload, MaxPending: 2 * pubsub.MaxRoutedPayload, Cluster: ClusterOptions{
 		Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
@@ -100,8 +51,7 @@ func TestInterestIsAnnounced(t *testing.T) {
 		{"PUB au 0\r\n\r\n", "RS- $G au\r\n"},
 	} {
 		c.Send(step.send + "PING\r\n")
-		for c.Line() != "PONG" {
-		}
+		readUntil(c, "PONG")
 		p.Want(step.want)
 		p.Sync()
 	}
@@ -114,7 +64,7 @@ func TestInterestIsAnnounced(t *testing.T) {
 	}
 }
 
-// TestRoutedMessages sends messages as a peer does, and looks at what clients get.
+// TestRoutedMessages checks how messages from a peer reach clients.
 func TestRoutedMessages(t *testing.T) {
 	n := startLone(t)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB p 1\r\nSUB p q1 2\r\nSUB p q1 3\r\nSUB p q2 4\r\n")
@@ -159,7 +109,7 @@ func TestRoutedMessages(t *testing.T) {
 	}
 }
 
-// TestMessagesToPeer publishes as a client, and looks at what a peer gets.
+// TestMessagesToPeer checks how messages from a client reach a peer.
 func TestMessagesToPeer(t *testing.T) {
 	for _, tt := range []struct{ name, interest, send, want string }{
 		{"plain", "RS+ $G p\r\n", "PUB p 2\r\nhi\r\n", "RMSG $G p 2\r\nhi\r\n"},
@@ -192,7 +142,7 @@ func TestMessagesToPeer(t *testing.T) {
 	}
 }
 
-// TestTwoQueuesAtAPeer checks that both are named, in whatever order.
+// TestTwoQueuesAtAPeer checks that a routed message names both queue groups, in any order.
 func TestTwoQueuesAtAPeer(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
@@ -206,7 +156,7 @@ func TestTwoQueuesAtAPeer(t *testing.T) {
 	}
 }
 
-// TestManyQueuesAtAPeer checks that all are named, but in no longer line than peers take.
+// TestManyQueuesAtAPeer checks that a routed message names all queue groups, up to the peer's line limit.
 func TestManyQueuesAtAPeer(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
@@ -228,14 +178,14 @@ func TestManyQueuesAtAPeer(t *testing.T) {
 	c := dial(t, n, wiretest.ConnectQuiet+"PUB p 0\r\n\r\n")
 	c.Sync()
 	line := p.Line()
-	if most := 8<<20 + len("RMSG $G p |  0"); len(line) > most || len(line) < most-2*len(name) {
-		t.Errorf("a line of %d bytes, want hardly less than %d", len(line), most)
+	if limit := 8<<20 + len("RMSG $G p |  0"); len(line) > limit || len(line) < limit-2*len(name) {
+		t.Errorf("got a line of %d bytes, want just under %d", len(line), limit)
 	}
 }
 
-// TestManyQueuesHere has a peer name so many queue groups that they are found by a map, and some that have
-// no member here.
-func TestManyQueuesHere(t *testing.T) {
+// TestManyLocalQueues routes a message with enough queue names to use the map lookup. One group has no local
+// member.
+func TestManyLocalQueues(t *testing.T) {
 	n := startLone(t)
 	const groups = 100
 	send, queues := wiretest.ConnectQuiet, ""
@@ -245,8 +195,8 @@ func TestManyQueuesHere(t *testing.T) {
 	}
 	c := dial(t, n, send)
 	c.Sync()
-	p := dialRoute(t, n, aRoute("X")+"PONG\r\n")
-	for range 3 { // the subject is remembered from the second time on
+	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\n")
+	for range 3 { // later messages use the cache
 		p.Send("RMSG $G p | other" + queues + " 0\r\n\r\n")
 		got := make(map[string]bool)
 		for range groups {
@@ -261,7 +211,7 @@ func TestManyQueuesHere(t *testing.T) {
 	}
 }
 
-func TestWeightsDecide(t *testing.T) {
+func TestQueueWeights(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
 	p.Send("RS+ $G p q 1\r\nRS+ $G p q 9\r\n") // the second line replaces the first
@@ -285,8 +235,8 @@ func TestWeightsDecide(t *testing.T) {
 	p.Sync()
 }
 
-// TestBounce checks what becomes of a message for a queue group whose last member has left: it goes
-// to another peer, or back. Before that, the peer is told that there is no member.
+// TestBounce routes a message to a queue group whose last local member has left. The node withdraws its
+// interest first, and then sends the message to another peer or back.
 func TestBounce(t *testing.T) {
 	n := startLone(t)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB p q1 1\r\nSUB p 2\r\n")
@@ -304,7 +254,7 @@ func TestBounce(t *testing.T) {
 	other := joinRoute(t, n, "Y", "RS+ $G p")
 	other.Send("RS+ $G p q1 1\r\n")
 	other.Sync()
-	from.Line() // news of Y
+	from.Line() // INFO about Y
 	from.Send("HMSG $G p | q1 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
 	from.Sync()
 	other.Want("HMSG $G p | q1 12 14\r\nNATS/1.0\r\n\r\nhi\r\n")
@@ -327,7 +277,7 @@ func TestNoRespondersAcrossMesh(t *testing.T) {
 	p.Want("RMSG $G svc in 0\r\n\r\n")
 }
 
-// TestInterestEndsWithRoute checks that nothing is left of a peer that has gone.
+// TestInterestEndsWithRoute checks that a closed route leaves no interest and no client URL behind.
 func TestInterestEndsWithRoute(t *testing.T) {
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
@@ -339,160 +289,4 @@ func TestInterestEndsWithRoute(t *testing.T) {
 	p.Conn.Close()
 	wiretest.Eventually(t, "interest has ended", func() bool { return n.Index("").Subscriptions == 0 })
 	c.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 })
-}
-
-// TestReady checks that the first message of a new node's first client reaches subscribers elsewhere.
-func TestReady(t *testing.T) {
-	nodes := startMesh(t, 3)
-	var subs []*wiretest.Conn
-	for _, n := range nodes {
-		s := dial(t, n, wiretest.ConnectQuiet+"SUB first 1\r\n")
-		s.Sync()
-		subs = append(subs, s)
-	}
-	for i := range 20 {
-		n := startPeer(t, fmt.Sprintf("late%d", i), ClusterOptions{}, nodes[i%3:i%3+1])
-		p := dial(t, n, wiretest.ConnectQuiet+"PUB first 2\r\nhi\r\n")
-		p.Sync()
-		for _, s := range subs {
-			s.Want(wiretest.Msg("first", "1", "hi"))
-		}
-		if err := n.Shutdown(context.Background()); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-// TestNotReady checks that a peer which does not answer holds a node up only for so long.
-func TestNotReady(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and says nothing
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	cluster := ClusterOptions{ReadyTimeout: 10 * time.Millisecond}
-	cluster.Routes = append(cluster.Routes, mustURL(t, "nats://"+l.Addr().String()))
-	n := startPeer(t, "n", cluster, nil)
-	if n.Synchronized() {
-		t.Error("the node takes itself for synchronized")
-	}
-	dial(t, n, wiretest.ConnectQuiet).Sync()
-}
-
-// TestLameDuck checks who is told what when a node goes.
-func TestLameDuck(t *testing.T) {
-	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil, func(n *Node) {
-		setLameDuck(n, 2*time.Second, 2*time.Second)
-	})
-	c := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nSUB p q 1\r\nSUB p lone 3\r\nSUB p 2\r\nPING\r\n")
-	c.Want("PONG\r\n")
-	c.WantInfo(func([]string, bool) bool { return true })
-	p := joinRoute(t, n, "X", "RS+ $G p q 1", "RS+ $G p lone 1", "RS+ $G p")
-	p.Send("RS+ $G p q 1\r\n")
-	p.Sync()
-	c.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 2 })
-	ended := make(chan error)
-	go func() { ended <- n.LameDuck(context.Background()) }()
-	p.Want("RS- $G p q\r\n") // there is another member, but not of the other group
-	p.WantInfo(func(_ []string, lame bool) bool { return lame })
-	c.WantInfo(func(urls []string, lame bool) bool {
-		return lame && len(urls) == 1 && urls[0] == "10.0.0.1:4222"
-	})
-	p.Send("RMSG $G p 2\r\nhi\r\n") // the route still works
-	c.Want(wiretest.Msg("p", "2", "hi"))
-	p.Send("RS- $G p q\r\n") // now there is none elsewhere
-	p.Want("RS+ $G p q 1\r\n")
-	c.WantEnd("")
-	p.Conn.Close() // nobody waits for it then
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
-	if err := n.LameDuck(context.Background()); err == nil {
-		t.Error("a second lame duck was accepted")
-	}
-}
-
-// TestLameDuckWithoutClients checks that nobody waits for clients that have gone.
-func TestLameDuckWithoutClients(t *testing.T) {
-	n := startPeer(t, "n", ClusterOptions{}, nil, func(n *Node) {
-		setLameDuck(n, 2*time.Hour, time.Hour)
-	})
-	c := dial(t, n, wiretest.ConnectQuiet)
-	c.Sync()
-	ended := make(chan error)
-	go func() { ended <- n.LameDuck(context.Background()) }()
-	wiretest.Eventually(t, "the node is a lame duck", n.state.isLame)
-	c.Conn.Close()
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
-}
-
-// TestNothingPublishedIsLost has a node stop before it has read what a client has published, while a peer
-// goes on to send to it: all of it arrives elsewhere.
-func TestNothingPublishedIsLost(t *testing.T) {
-	const count = 100_000 // more than is carried out in the time that a silent client is waited for
-	for range 2 {
-		nodes := startMembers(t, 2) // the peer hears the goodbye before the last message
-		s := dial(t, nodes[0], wiretest.ConnectQuiet+"SUB p 1\r\n")
-		s.Sync()
-		dial(t, nodes[1], wiretest.ConnectQuiet+"SUB noise 1\r\n").Sync()
-		waitForInterest(t, nodes[0], 1)
-		waitForInterest(t, nodes[1], 1)
-		var noisy sync.WaitGroup
-		stop := make(chan struct{})
-		noise := dial(t, nodes[0], wiretest.ConnectQuiet)
-		noisy.Go(func() {
-			text := strings.Repeat("PUB noise 100\r\n"+strings.Repeat("x", 100)+"\r\n", 100)
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-					noise.Send(text)
-				}
-			}
-		})
-		p := dial(t, nodes[1], wiretest.ConnectQuiet)
-		p.Send(strings.Repeat("PUB p 2\r\nhi\r\n", count))
-		if err := nodes[1].Shutdown(context.Background()); err != nil {
-			t.Fatal(err)
-		}
-		for range count {
-			s.Want(wiretest.Msg("p", "1", "hi"))
-		}
-		s.Sync()
-		close(stop)
-		noisy.Wait()
-	}
-}
-
-// TestAPeerThatIsBusyLosesNothing has a node stop whose peer is slow to read, and goes on to send.
-func TestAPeerThatIsBusyLosesNothing(t *testing.T) {
-	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil)
-	p := joinRoute(t, n, "X")
-	p.Send("RS+ $G p\r\n")
-	p.Sync()
-	const count, size = 20, 100_000
-	c := dial(t, n, wiretest.ConnectQuiet)
-	c.Send(strings.Repeat(fmt.Sprintf("PUB p %d\r\n%s\r\n", size, strings.Repeat("x", size)), count))
-	c.Sync()
-	ended := make(chan error)
-	go func() { ended <- n.Shutdown(context.Background()) }()
-	c.WantEnd("")
-	for range 100 { // the route is not read any more for most of that time
-		if _, err := io.WriteString(p.Conn, "RS+ $G q\r\nRS- $G q\r\n"); err != nil {
-			break
-		}
-		time.Sleep(3 * time.Millisecond)
-	}
-	p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
-	got, err := io.ReadAll(p.Reader)
-	if n := strings.Count(string(got), "RMSG $G p "); n != count || err != nil {
-		t.Errorf("%d of %d messages came (%v)", n, count, err)
-	}
-	p.Conn.Close()
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
 }

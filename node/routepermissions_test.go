@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -9,13 +8,13 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// permitting is a cluster with permissions.
-func permitting(imports, exports auth.SubjectRules) ClusterOptions {
+// clusterWithPermissions returns the options of a cluster with route permissions.
+func clusterWithPermissions(imports, exports auth.SubjectRules) ClusterOptions {
 	return ClusterOptions{Name: "C", Permissions: &RoutePermissions{Import: imports, Export: exports}}
 }
 
 func TestRouteImports(t *testing.T) {
-	n := startPeer(t, "n", permitting(auth.SubjectRules{Allow: []string{"a.>"}, Deny: []string{"a.no"}}, auth.SubjectRules{}), nil)
+	n := startPeer(t, "n", clusterWithPermissions(auth.SubjectRules{Allow: []string{"a.>"}, Deny: []string{"a.no"}}, auth.SubjectRules{}), nil)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB a.x 1\r\nSUB a.no 2\r\nSUB b 3\r\nSUB a.no q 4\r\n")
 	c.Sync()
 	p := joinRoute(t, n, "X", "RS+ $G a.x")
@@ -32,7 +31,7 @@ func TestRouteImports(t *testing.T) {
 		p.Want(step.want)
 		p.Sync()
 	}
-	// What comes nevertheless is delivered.
+	// A message that the peer sends anyway is delivered.
 	p.Send("RMSG $G b 2\r\nhi\r\n")
 	c.Want(wiretest.Msg("b", "9", "hi"))
 	c.Send("PUB a.no 2\r\nhi\r\n")
@@ -43,17 +42,16 @@ func TestRouteImports(t *testing.T) {
 }
 
 func TestRouteExports(t *testing.T) {
-	n := startPeer(t, "n", permitting(auth.SubjectRules{}, auth.SubjectRules{Allow: []string{"a.>"}, Deny: []string{"a.no"}}), nil)
+	n := startPeer(t, "n", clusterWithPermissions(auth.SubjectRules{}, auth.SubjectRules{Allow: []string{"a.>"}, Deny: []string{"a.no"}}), nil)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB reply 1\r\n")
 	c.Sync()
 	p := joinRoute(t, n, "X", "RS+ $G reply")
 	p.Send("RS+ $G a.x\r\nRS+ $G a.no\r\nRS+ $G b\r\nRS+ $G b q 2\r\nRS+ $G a.*\r\nRS+ $G a.> q 1\r\nRS- $G b\r\n")
 	p.Sync()
 	for _, subject := range []string{"a.no", "b"} {
-		for range 3 { // later ones go by what is remembered of the first
+		for range 3 { // later messages use the cache
 			c.Send("PUB " + subject + " reply 2\r\nhi\r\n")
-			head := "NATS/1.0 503\r\nNats-Subject: " + subject + "\r\n\r\n"
-			c.Want(fmt.Sprintf("HMSG reply 1 %[1]d %[1]d\r\n%[2]s\r\n", len(head), head))
+			c.Want(noResponders("reply 1", subject))
 		}
 	}
 	c.Sync()
@@ -71,11 +69,11 @@ func TestRoutePermissionsReload(t *testing.T) {
 	p.Sync()
 	waitForInterest(t, n, 2)
 	reload(t, n, func(o *Options) {
-		o.Cluster.Permissions = permitting(auth.SubjectRules{Allow: []string{"in.a"}}, auth.SubjectRules{Allow: []string{"out.a"}}).Permissions
+		o.Cluster.Permissions = clusterWithPermissions(auth.SubjectRules{Allow: []string{"in.a"}}, auth.SubjectRules{Allow: []string{"out.a"}}).Permissions
 	})
 	p.Want("RS- $G in.b\r\n")
 	if info := p.Line(); !strings.Contains(info, `"import":{"allow":["in.a"]},"export":{"allow":["out.a"]}`) {
-		t.Errorf("the peer is told %s", info)
+		t.Errorf("the peer received %s", info)
 	}
 	waitForInterest(t, n, 1)
 	c.Send("PUB out.b 2\r\nhi\r\nPUB out.a 2\r\nhi\r\n")
@@ -83,7 +81,7 @@ func TestRoutePermissionsReload(t *testing.T) {
 	reload(t, n, func(o *Options) { o.Cluster.Permissions = nil })
 	p.Want("RS+ $G in.b\r\n")
 	if info := p.Line(); !strings.HasPrefix(info, "INFO") || strings.Contains(info, "port\":{") {
-		t.Errorf("the peer is told %s", info)
+		t.Errorf("the peer received %s", info)
 	}
 	p.Send("RS+ $G out.b\r\n")
 	p.Sync()
@@ -91,7 +89,8 @@ func TestRoutePermissionsReload(t *testing.T) {
 	p.Want("RMSG $G out.b 2\r\nhi\r\n")
 }
 
-// A peer that exports more than before hears again what it may have ignored.
+// TestInterestIsRepeated checks that a peer that widens its exports receives the interest that it may have
+// ignored.
 func TestInterestIsRepeated(t *testing.T) {
 	n := startLone(t)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\nSUB b 2\r\n")
@@ -108,7 +107,7 @@ func TestInterestIsRepeated(t *testing.T) {
 		p.Send(`INFO {"server_id":"X","server_name":"X","cluster":"C","export":` + step.exports + "}\r\n")
 		if len(step.want) > len("RS+ $G a\r\n") { // in any order
 			if lines := []string{p.Line(), p.Line()}; lines[0] == lines[1] {
-				t.Errorf("the peer hears twice of %s", lines[0])
+				t.Errorf("the peer received %s twice", lines[0])
 			}
 		} else {
 			p.Want(step.want)
@@ -120,14 +119,15 @@ func TestInterestIsRepeated(t *testing.T) {
 	}
 }
 
-// Between shoal nodes, a reload is all it takes.
+// TestRoutePermissionsOfMesh checks that a reload on one node is enough to change permissions between shoal
+// nodes.
 func TestRoutePermissionsOfMesh(t *testing.T) {
 	nodes := startMesh(t, 2)
 	c := dial(t, nodes[0], wiretest.ConnectQuiet+"SUB a 1\r\nSUB b 2\r\n")
 	c.Sync()
 	waitForInterest(t, nodes[1], 2)
 	reload(t, nodes[1], func(o *Options) {
-		o.Cluster.Permissions = permitting(auth.SubjectRules{}, auth.SubjectRules{Deny: []string{"b"}}).Permissions
+		o.Cluster.Permissions = clusterWithPermissions(auth.SubjectRules{}, auth.SubjectRules{Deny: []string{"b"}}).Permissions
 	})
 	waitForInterest(t, nodes[1], 1)
 	reload(t, nodes[1], func(o *Options) { o.Cluster.Permissions = nil })
@@ -139,8 +139,8 @@ func TestRoutePermissionsAreChecked(t *testing.T) {
 		p    *RoutePermissions
 		want string
 	}{
-		{permitting(auth.SubjectRules{Allow: []string{"a..b"}}, auth.SubjectRules{}).Permissions, "cluster.permissions: import allow: \"a..b\" is not a subject"},
-		{permitting(auth.SubjectRules{}, auth.SubjectRules{Deny: []string{"a q"}}).Permissions, "cluster.permissions: export deny: \"a q\" is not a subject"},
+		{clusterWithPermissions(auth.SubjectRules{Allow: []string{"a..b"}}, auth.SubjectRules{}).Permissions, "cluster.permissions: import allow: \"a..b\" is not a subject"},
+		{clusterWithPermissions(auth.SubjectRules{}, auth.SubjectRules{Deny: []string{"a q"}}).Permissions, "cluster.permissions: export deny: \"a q\" is not a subject"},
 	} {
 		err := Options{Cluster: ClusterOptions{Port: RandomPort, Permissions: tt.p}}.Validate()
 		if err == nil || !strings.HasPrefix(err.Error(), tt.want) {
@@ -149,11 +149,11 @@ func TestRoutePermissionsAreChecked(t *testing.T) {
 	}
 }
 
-// A message that is passed on goes to nobody who must not have it.
+// TestBounceWithPermissions checks that export permissions apply to bounced messages.
 func TestBounceWithPermissions(t *testing.T) {
-	n := startPeer(t, "n", permitting(auth.SubjectRules{}, auth.SubjectRules{Deny: []string{"a.no"}}), nil)
+	n := startPeer(t, "n", clusterWithPermissions(auth.SubjectRules{}, auth.SubjectRules{Deny: []string{"a.no"}}), nil)
 	from, other := joinRoute(t, n, "X"), joinRoute(t, n, "Y")
-	from.Line() // news of Y
+	from.Line() // INFO about Y
 	other.Send("RS+ $G a.* q 1\r\n")
 	other.Sync()
 	from.Send("RMSG $G a.no | q 2\r\nhi\r\nRMSG $G a.yes | q 2\r\nhi\r\n")

@@ -16,20 +16,20 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// parrot is a service of the system that answers every request with its payload, or what else a test wants.
-type parrot struct {
-	client *SystemClient
-	heard  atomic.Int64
-	block  chan struct{} // holds up the answers if it is not nil
+// echoService is a system service that echoes requests and records events.
+type echoService struct {
+	client   *SystemClient
+	requests atomic.Int64
+	block    chan struct{} // if not nil, delays responses until it is closed
 
-	mu     sync.Mutex
-	noted  []string // of what it was told
+	mu     sync.Mutex // guards events and traced
+	events []string
 	traced []*MessageTrace
 }
 
-func (e *parrot) Serve(ctx context.Context) {
+func (e *echoService) Serve(ctx context.Context) {
 	answer := func(m *SystemMessage) {
-		e.heard.Add(1)
+		e.requests.Add(1)
 		if e.block != nil {
 			<-e.block
 		}
@@ -42,51 +42,53 @@ func (e *parrot) Serve(ctx context.Context) {
 	e.client.Publish("$SYS.LAST", nil, func() []byte { return []byte("bye") })
 }
 
-func (e *parrot) UserInfo(a Asker) []byte { return fmt.Appendf(nil, "%s of %s", a.User, a.Account) }
+func (e *echoService) UserInfo(a Asker) []byte {
+	return fmt.Appendf(nil, "%s of %s", a.User, a.Account)
+}
 
-func (e *parrot) Connected(account string, about func() Connection)    { e.note("+", about()) }
-func (e *parrot) Disconnected(account string, about func() Connection) { e.note("-", about()) }
-func (e *parrot) Refused(about func() Connection)                      { e.note("!", about()) }
-func (e *parrot) LeavesSoon()                                          { e.note("lame", Connection{}) }
-func (e *parrot) Leaves()                                              { e.note("end", Connection{}) }
+func (e *echoService) Connected(account string, about func() Connection)    { e.record("+", about()) }
+func (e *echoService) Disconnected(account string, about func() Connection) { e.record("-", about()) }
+func (e *echoService) Refused(about func() Connection)                      { e.record("!", about()) }
+func (e *echoService) LeavesSoon()                                          { e.record("lame", Connection{}) }
+func (e *echoService) Leaves()                                              { e.record("end", Connection{}) }
 
-func (e *parrot) Traced(account, subject string, t *MessageTrace) {
+func (e *echoService) Traced(account, subject string, t *MessageTrace) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.traced = append(e.traced, t)
 }
 
-func (e *parrot) note(what string, c Connection) {
+func (e *echoService) record(what string, c Connection) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.noted = append(e.noted, strings.TrimSpace(what+" "+c.User+" "+c.Account+" "+c.Reason))
+	e.events = append(e.events, strings.TrimSpace(what+" "+c.User+" "+c.Account+" "+c.Reason))
 }
 
-// withParrot attaches the service.
-func withParrot(e *parrot) func(*Node) {
+// withService attaches e to a node.
+func withService(e *echoService) func(*Node) {
 	return func(n *Node) { e.client = n.Attach(e) }
 }
 
-func (e *parrot) ready(t *testing.T) {
+func (e *echoService) waitReady(t *testing.T) {
 	wiretest.Eventually(t, "the service subscribes", func() bool { return e.client.local.State().NumSubscriptions == 3 })
 }
 
 func TestSystemRequests(t *testing.T) {
-	e := new(parrot)
-	n := startNode(t, Options{Authenticator: byName{}, Accounts: tenants()}, withParrot(e))
-	e.ready(t)
+	e := new(echoService)
+	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: tenants()}, withService(e))
+	e.waitReady(t)
 	for _, tt := range []struct{ user, send, want string }{
 		{"$SYS", "PUB $SYS.REQ.ECHO in 2\r\nhi\r\n", "MSG in 1 2\r\nhi\r\n"},
 		{"$SYS", "PUB $SYS.REQ.ECHO in 0\r\n\r\n", "MSG in 1 0\r\n\r\n"},
-		{"$SYS", "HPUB $SYS.REQ.ECHO in 18 20\r\nNATS/1.0\r\nA: b\r\n\r\nhi\r\n", "HMSG in 1 18 20\r\nNATS/1.0\r\nA: b\r\n\r\nhi\r\n"},
+		{"$SYS", wiretest.HPub("$SYS.REQ.ECHO in", "hi", "A: b"), wiretest.HMsg("in 1", "hi", "A: b")},
 		{"$SYS", "PUB $SYS.REQ.HERE in 2\r\nhi\r\n", "MSG in 1 2\r\nhi\r\n"},
 		{"$SYS", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", wiretest.Msg("in", "1", "$SYS of $SYS")},
 		{"A", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", wiretest.Msg("in", "1", "A of A")},
 		{"$G", "PUB $SYS.REQ.USER.INFO in 0\r\n\r\n", wiretest.Msg("in", "1", "$G of $G")},
-		{"A", "PUB $SYS.REQ.ECHO in 2\r\nhi\r\n", "HMSG in 1 45 45\r\nNATS/1.0 503\r\nNats-Subject: $SYS.REQ.ECHO\r\n\r\n\r\n"},
+		{"A", "PUB $SYS.REQ.ECHO in 2\r\nhi\r\n", noResponders("in 1", "$SYS.REQ.ECHO")},
 		{"A", "PUB $SYS.REQ.USER.INFO 0\r\n\r\n", ""},
 	} {
-		p := dial(t, n, as(tt.user)+"SUB in 1\r\n"+tt.send)
+		p := dial(t, n, connectAs(tt.user)+"SUB in 1\r\n"+tt.send)
 		p.Want(tt.want)
 		p.Sync()
 	}
@@ -95,19 +97,18 @@ func TestSystemRequests(t *testing.T) {
 	}
 }
 
-// TestLongAnswersCutNoRoute has the service say more than a peer takes in one message.
-func TestLongAnswersCutNoRoute(t *testing.T) {
-	e := new(parrot)
-	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil, withParrot(e))
-	e.ready(t)
-	p := dialRoute(t, n, aRoute("X")+"PONG\r\nRS+ $SYS long\r\nPING\r\n")
-	for p.Line() != "PONG" {
-	}
+// TestOversizedResponseKeepsRoute checks that a system message above the route's payload limit is not sent.
+func TestOversizedResponseKeepsRoute(t *testing.T) {
+	e := new(echoService)
+	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil, withService(e))
+	e.waitReady(t)
+	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\nRS+ $SYS long\r\nPING\r\n")
+	readUntil(p, "PONG")
 	if e.client.Publish("long", nil, func() []byte { return make([]byte, pubsub.MaxRoutedPayload+1) }) {
-		t.Error("it is sent")
+		t.Error("the oversized message was sent")
 	}
 	if !e.client.Publish("long", nil, func() []byte { return []byte("hi") }) {
-		t.Error("nobody listens")
+		t.Error("the small message was not sent")
 	}
 	for line := p.Line(); line != "RMSG $SYS long 2"; line = p.Line() {
 		if strings.HasPrefix(line, "RMSG $SYS long") {
@@ -116,19 +117,20 @@ func TestLongAnswersCutNoRoute(t *testing.T) {
 	}
 }
 
-// An account asks about itself alone, and the service learns which one it is by the subject.
+// TestSystemImports checks that an account can query only itself. The service reads the account from the
+// subject.
 func TestSystemImports(t *testing.T) {
 	var subjects atomic.Value
-	e := new(parrot)
-	n := startNode(t, Options{Authenticator: byName{}, Accounts: tenants()}, withParrot(e))
-	e.ready(t)
+	e := new(echoService)
+	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: tenants()}, withService(e))
+	e.waitReady(t)
 	e.client.Subscribe("$SYS.REQ.ACCOUNT.>", true, func(m *SystemMessage) { subjects.Store(m.Subject) })
 	for subject, want := range map[string]string{
 		"$SYS.REQ.ACCOUNT.PING.CONNZ": "$SYS.REQ.ACCOUNT.A.CONNZ",
 		"$SYS.REQ.SERVER.PING.CONNZ":  "$SYS.REQ.ACCOUNT.A.CONNZ",
 		"$SYS.REQ.ACCOUNT.PING.STATZ": "$SYS.REQ.ACCOUNT.A.STATZ",
 	} {
-		p := dial(t, n, as("A")+"SUB in 1\r\nPUB "+subject+" in 2\r\nhi\r\n")
+		p := dial(t, n, connectAs("A")+"SUB in 1\r\nPUB "+subject+" in 2\r\nhi\r\n")
 		if line := p.Line(); !strings.HasPrefix(line, "HMSG in 1 ") {
 			t.Errorf("%s: got %q", subject, line)
 		}
@@ -137,25 +139,24 @@ func TestSystemImports(t *testing.T) {
 }
 
 func TestSystemAcrossNodes(t *testing.T) {
-	e, f := new(parrot), new(parrot)
-	opts := Options{Authenticator: byName{}, Accounts: tenants()}
+	e, f := new(echoService), new(echoService)
+	opts := Options{Authenticator: accountPerUser{}, Accounts: tenants()}
 	opts.Cluster = ClusterOptions{Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}
-	n := startNode(t, opts, withParrot(e))
+	n := startNode(t, opts, withService(e))
 	opts.Cluster.Routes = []*url.URL{{Scheme: "nats", Host: n.ClusterAddr().String()}}
-	m := startNode(t, opts, withParrot(f))
-	e.ready(t)
-	f.ready(t)
-	p := dial(t, n, as("$SYS")+"SUB in.* 1\r\nSUB $SYS.LAST 2\r\n")
+	m := startNode(t, opts, withService(f))
+	e.waitReady(t)
+	f.waitReady(t)
+	p := dial(t, n, connectAs("$SYS")+"SUB in.* 1\r\nSUB $SYS.LAST 2\r\n")
 	wiretest.Eventually(t, "both answer", func() bool {
 		p.Send("PUB $SYS.REQ.ECHO in.x 1\r\n.\r\nPING\r\n")
-		for p.Line() != "PONG" {
-		}
-		return e.heard.Load() > 0 && f.heard.Load() > 0
+		readUntil(p, "PONG")
+		return e.requests.Load() > 0 && f.requests.Load() > 0
 	})
-	if sids := n.Index(SystemAccount).Subscriptions; sids != 3+2+2 { // here, the peer's, and those of p
-		t.Errorf("%d subscriptions are known, a local one was told to a peer", sids)
+	if sids := n.Index(SystemAccount).Subscriptions; sids != 3+2+2 { // the local service, the peer's service, and p
+		t.Errorf("got %d subscriptions, want 7 without the peer's local one", sids)
 	}
-	p = dial(t, n, as("$SYS")+"SUB at 1\r\nSUB $SYS.LAST 2\r\nPUB $SYS.REQ.HERE at 1\r\n.\r\n")
+	p = dial(t, n, connectAs("$SYS")+"SUB at 1\r\nSUB $SYS.LAST 2\r\nPUB $SYS.REQ.HERE at 1\r\n.\r\n")
 	p.Want("MSG at 1 1\r\n.\r\n")
 	wiretest.Eventually(t, "the peer knows of the interest", func() bool { return f.client.Wanted("$SYS.LAST") })
 	ctx, cancel := context.WithTimeout(context.Background(), wiretest.Timeout)
@@ -166,12 +167,12 @@ func TestSystemAcrossNodes(t *testing.T) {
 	p.Want("MSG $SYS.LAST 2 3\r\nbye\r\n")
 }
 
-// Requests that nobody takes in time are dropped. They hold up neither the publisher nor others.
+// TestSystemOverload checks that requests to a blocked service are dropped without stalling the publisher.
 func TestSystemOverload(t *testing.T) {
-	e := &parrot{block: make(chan struct{})}
-	n := startNode(t, Options{Authenticator: byName{}, MaxPending: 1 << 20}, withParrot(e))
-	e.ready(t)
-	p := dial(t, n, as("$SYS"))
+	e := &echoService{block: make(chan struct{})}
+	n := startNode(t, Options{Authenticator: accountPerUser{}, MaxPending: 1 << 20}, withService(e))
+	e.waitReady(t)
+	p := dial(t, n, connectAs("$SYS"))
 	payload := strings.Repeat("x", 1000)
 	start := time.Now()
 	for range 100 {
@@ -179,59 +180,59 @@ func TestSystemOverload(t *testing.T) {
 	}
 	p.Sync()
 	if waiting := e.client.local.State().Pending; waiting > 2<<20 {
-		t.Errorf("%d bytes wait", waiting)
+		t.Errorf("%d bytes are pending", waiting)
 	}
 	if n.Stats().StalledClients > 0 || n.Stats().SlowConsumers > 0 {
 		t.Errorf("after %v: %+v", time.Since(start), n.Stats())
 	}
 	close(e.block)
-	wiretest.Eventually(t, "those that fit are heard", func() bool { return e.heard.Load() > 0 && e.client.local.State().Pending == 0 })
-	if e.heard.Load() == 10000 {
+	wiretest.Eventually(t, "the queued requests are handled", func() bool { return e.requests.Load() > 0 && e.client.local.State().Pending == 0 })
+	if e.requests.Load() == 10000 {
 		t.Error("nothing was dropped")
 	}
 }
 
-func TestSystemIsTold(t *testing.T) {
-	e := new(parrot)
+func TestSystemEvents(t *testing.T) {
+	e := new(echoService)
 	users, err := auth.New(auth.Config{Users: []auth.User{{Name: "A", Password: "p", Account: "A"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := startNode(t, Options{Authenticator: users, Accounts: tenants(), LameDuckDuration: 2, LameDuckGrace: 1}, withParrot(e))
-	told := func(want string) {
+	n := startNode(t, Options{Authenticator: users, Accounts: tenants(), LameDuckDuration: 2, LameDuckGrace: 1}, withService(e))
+	wantEvent := func(want string) {
 		t.Helper()
 		wiretest.Eventually(t, want, func() bool {
 			e.mu.Lock()
 			defer e.mu.Unlock()
-			return len(e.noted) > 0 && e.noted[0] == want
+			return len(e.events) > 0 && e.events[0] == want
 		})
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.noted = e.noted[1:]
+		e.events = e.events[1:]
 	}
-	p := dial(t, n, as("A"))
+	p := dial(t, n, connectAs("A"))
 	p.Sync()
-	told("+ A A")
-	p.Send(as("A")) // once is enough
+	wantEvent("+ A A")
+	p.Send(connectAs("A")) // a repeated login causes no event
 	p.Sync()
 	p.Conn.Close()
-	told("- A A Client Closed")
-	dial(t, n, as("B")).WantEnd("-ERR 'Authorization Violation'\r\n")
-	told("! B $G Authentication Failure")
-	p = dial(t, n, as("A"))
+	wantEvent("- A A Client Closed")
+	dial(t, n, connectAs("B")).WantEnd("-ERR 'Authorization Violation'\r\n")
+	wantEvent("! B $G Authentication Failure")
+	p = dial(t, n, connectAs("A"))
 	p.Sync()
-	told("+ A A")
+	wantEvent("+ A A")
 	kicked := connections(n, ConnectionOpen)[0].ID
 	if n.Disconnect(kicked+1) == nil || n.SendAway(kicked+1) == nil {
-		t.Error("a client that is not there")
+		t.Error("no error for an unknown client")
 	}
 	if err := n.Disconnect(kicked); err != nil {
 		t.Fatal(err)
 	}
-	told("- A A Kicked")
-	p = dial(t, n, strings.Replace(as("A"), "{", `{"protocol":1,`, 1))
+	wantEvent("- A A Kicked")
+	p = dial(t, n, strings.Replace(connectAs("A"), "{", `{"protocol":1,`, 1))
 	p.Sync()
-	told("+ A A")
+	wantEvent("+ A A")
 	p.WantInfo(func([]string, bool) bool { return true })
 	if err := n.SendAway(connections(n, ConnectionOpen)[0].ID); err != nil {
 		t.Fatal(err)
@@ -240,20 +241,20 @@ func TestSystemIsTold(t *testing.T) {
 	if err := n.LameDuck(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	told("lame")
-	slices.Sort(e.noted) // the client may go before the node does or after
-	if want := []string{"- A A Server Shutdown", "end"}; !slices.Equal(e.noted, want) {
-		t.Errorf("told %q, want %q", e.noted, want)
+	wantEvent("lame")
+	slices.Sort(e.events) // the two events may come in either order
+	if want := []string{"- A A Server Shutdown", "end"}; !slices.Equal(e.events, want) {
+		t.Errorf("events = %q, want %q", e.events, want)
 	}
 }
 
 func TestSubscribers(t *testing.T) {
-	n := startNode(t, Options{Authenticator: byName{}, Accounts: tenants()})
+	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: tenants()})
 	if _, ok := n.Subscribers("A", "x", ""); ok {
-		t.Error("an account without clients")
+		t.Error("got a count for an account without clients")
 	}
-	dial(t, n, as("A")+"SUB a.* 1\r\nSUB a.b 2\r\nSUB a.b q 3\r\nSUB a.> q 4\r\n").Sync()
-	dial(t, n, as("B")+"SUB > 1\r\n").Sync()
+	dial(t, n, connectAs("A")+"SUB a.* 1\r\nSUB a.b 2\r\nSUB a.b q 3\r\nSUB a.> q 4\r\n").Sync()
+	dial(t, n, connectAs("B")+"SUB > 1\r\n").Sync()
 	for _, tt := range []struct {
 		subject, queue string
 		want           int

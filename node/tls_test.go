@@ -1,11 +1,9 @@
 package node
 
 import (
-	"bufio"
 	"bytes"
+	"crypto/ecdsa"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,123 +17,8 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/certs"
-	"shoal/node/certs/certtest"
-	"shoal/wire"
 	"shoal/wire/wiretest"
 )
-
-// pki are certificates for one test.
-type pki struct {
-	t         testing.TB
-	authority *certtest.Authority
-	server    certtest.Certificate
-}
-
-func newPKI(t testing.TB) *pki {
-	t.Helper()
-	a, err := certtest.New(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &pki{t: t, authority: a}
-	p.server = p.issue("server")
-	return p
-}
-
-func (p *pki) issue(name string) certtest.Certificate {
-	p.t.Helper()
-	c, err := p.authority.Issue(name, nil)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return c
-}
-
-// options returns the options of a node with that certificate, and what tune changes of the files.
-func (p *pki) options(tune func(*certs.Files)) *TLSOptions {
-	p.t.Helper()
-	f := certs.Files{CertFile: p.server.CertFile, KeyFile: p.server.KeyFile, CAFile: p.authority.CAFile}
-	if tune != nil {
-		tune(&f)
-	}
-	s, err := certs.Load(f)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return NewTLSOptions(s)
-}
-
-// client returns the settings of a client, with the certificate of that name unless it is empty.
-func (p *pki) client(name string) *tls.Config {
-	p.t.Helper()
-	text, err := os.ReadFile(p.authority.CAFile)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
-	config.RootCAs.AppendCertsFromPEM(text)
-	if name != "" {
-		c := p.issue(name)
-		pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		config.Certificates = []tls.Certificate{pair}
-	}
-	return config
-}
-
-// plain connects without TLS and returns INFO.
-func plain(t testing.TB, n *Node) (net.Conn, wire.ServerInfo) {
-	t.Helper()
-	nc := bare(t, n)
-	return nc, readInfo(t, nc)
-}
-
-func bare(t testing.TB, n *Node) net.Conn {
-	t.Helper()
-	nc, err := net.Dial("tcp", n.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(wiretest.Timeout))
-	return nc
-}
-
-// readInfo reads the line with INFO byte by byte, so that nothing behind it is lost.
-func readInfo(t testing.TB, r io.Reader) wire.ServerInfo {
-	t.Helper()
-	var line []byte
-	for b := make([]byte, 1); !bytes.HasSuffix(line, []byte("\n")); line = append(line, b...) {
-		if _, err := io.ReadFull(r, b); err != nil {
-			t.Fatalf("INFO: %v after %q", err, line)
-		}
-	}
-	var info wire.ServerInfo
-	if err := json.Unmarshal(bytes.TrimPrefix(line, []byte("INFO ")), &info); err != nil {
-		t.Fatalf("%v in %q", err, line)
-	}
-	return info
-}
-
-// secureDial connects as most clients do: the handshake comes after INFO.
-func secureDial(t testing.TB, n *Node, config *tls.Config, send string) *wiretest.Conn {
-	t.Helper()
-	nc, info := plain(t, n)
-	if !info.TLSRequired && !info.TLSAvailable {
-		t.Fatalf("INFO has nothing of TLS: %+v", info)
-	}
-	return asPeer(t, tls.Client(nc, config), send)
-}
-
-// asPeer is newPeer for a connection whose INFO has been read.
-func asPeer(t testing.TB, nc net.Conn, send string) *wiretest.Conn {
-	t.Helper()
-	p := &wiretest.Conn{T: t, Conn: nc, Reader: bufio.NewReaderSize(nc, 64<<10)}
-	p.Send(send)
-	return p
-}
 
 func TestTLS(t *testing.T) {
 	p := newPKI(t)
@@ -143,19 +26,19 @@ func TestTLS(t *testing.T) {
 	if !strings.HasPrefix(n.ClientURL(), "tls://") {
 		t.Errorf("URL %q", n.ClientURL())
 	}
-	nc, info := plain(t, n)
+	nc, info := dialPlain(t, n)
 	nc.Close()
 	if !info.TLSRequired || info.TLSAvailable || info.TLSVerify {
 		t.Errorf("INFO %+v", info)
 	}
-	sub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+	sub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
 	sub.Want("PONG\r\n")
-	pub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"PUB foo 5\r\nhello\r\nPING\r\n")
+	pub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet+"PUB foo 5\r\nhello\r\nPING\r\n")
 	pub.Want("PONG\r\n")
 	sub.Want(wiretest.Msg("foo", "1", "hello"))
 }
 
-// TestTLSVersions has both versions deliver messages of all sizes, in one record, many, or parts of them.
+// TestTLSVersions sends messages smaller and larger than a record over TLS 1.2 and 1.3.
 func TestTLSVersions(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(nil)})
@@ -163,9 +46,9 @@ func TestTLSVersions(t *testing.T) {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
 			config := p.client("")
 			config.MaxVersion = version
-			sub := secureDial(t, n, config, wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+			sub := dialTLS(t, n, config, wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
 			sub.Want("PONG\r\n")
-			pub := secureDial(t, n, config, wiretest.ConnectQuiet)
+			pub := dialTLS(t, n, config, wiretest.ConnectQuiet)
 			var sizes []int
 			for size := 0; size <= 1<<20; size = size*3 + 1 {
 				sizes = append(sizes, size)
@@ -180,13 +63,13 @@ func TestTLSVersions(t *testing.T) {
 	}
 }
 
-// TestTLSBackPressure has a client read only when much more is waiting for it than its socket holds.
+// TestTLSBackPressure starts reading only when the backlog far exceeds the socket buffer.
 func TestTLSBackPressure(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(nil)})
-	sub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+	sub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
 	sub.Want("PONG\r\n")
-	pub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet)
+	pub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet)
 	const messages = 20_000
 	payload := strings.Repeat("x", 1000)
 	var batch strings.Builder
@@ -200,8 +83,8 @@ func TestTLSBackPressure(t *testing.T) {
 	}
 }
 
-// TestTLSManyToMany has several publishers meet receivers whose sockets are full most of the time, so that
-// whoever writes finds bytes of others.
+// TestTLSManyToMany publishes concurrently to subscribers whose sockets are mostly full, so that each writer
+// finds data queued by others.
 func TestTLSManyToMany(t *testing.T) {
 	p := newPKI(t)
 	for _, tune := range []tuning{{wideFanOut: 1}, {}} {
@@ -209,15 +92,15 @@ func TestTLSManyToMany(t *testing.T) {
 		const publishers, receivers, messages = 4, 3, 2000
 		var subs []*wiretest.Conn
 		for range receivers {
-			nc, _ := plain(t, n)
+			nc, _ := dialPlain(t, n)
 			nc.(*net.TCPConn).SetReadBuffer(128 << 10)
-			s := asPeer(t, tls.Client(nc, p.client("")), wiretest.ConnectQuiet+"SUB foo 1\r\n")
+			s := wrapConn(t, tls.Client(nc, p.client("")), wiretest.ConnectQuiet+"SUB foo 1\r\n")
 			s.Sync()
 			subs = append(subs, s)
 		}
 		var wg sync.WaitGroup
 		for i := range publishers {
-			pub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet)
+			pub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet)
 			wg.Go(func() {
 				for k := range messages {
 					payload := fmt.Sprintf("%d %d %s", i, k, strings.Repeat("x", k*37%3000))
@@ -253,55 +136,55 @@ func TestTLSManyToMany(t *testing.T) {
 	}
 }
 
-// TestTLSSilence has many clients not begin their handshakes.
+// TestTLSSilence checks that many clients that never start their handshake do not block another.
 func TestTLSSilence(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Timeout = wiretest.Timeout })})
 	for range 200 {
-		plain(t, n)
+		dialPlain(t, n)
 	}
-	secureDial(t, n, p.client(""), wiretest.ConnectQuiet).Sync()
+	dialTLS(t, n, p.client(""), wiretest.ConnectQuiet).Sync()
 }
 
 func TestTLSSlowConsumer(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(nil), MaxPending: 1 << 20, MaxPayload: 1 << 20})
-	sub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
+	sub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
 	sub.Want("PONG\r\n")
-	pub := secureDial(t, n, p.client(""), wiretest.ConnectQuiet)
+	pub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet)
 	message := fmt.Sprintf("PUB foo %d\r\n%s\r\n", 1<<19, strings.Repeat("x", 1<<19))
-	wiretest.Eventually(t, "the slow client to be closed", func() bool {
+	wiretest.Eventually(t, "the slow client is closed", func() bool {
 		pub.Send(message)
 		return n.Stats().SlowConsumers == 1
 	})
 }
 
-// TestTLSWanted has clients that do not do as the node wants it.
-func TestTLSWanted(t *testing.T) {
+// TestTLSRequired checks that clients without an acceptable handshake are disconnected.
+func TestTLSRequired(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Timeout = 200 * time.Millisecond })})
 	t.Run("plain CONNECT", func(t *testing.T) {
-		nc, _ := plain(t, n)
+		nc, _ := dialPlain(t, n)
 		io.WriteString(nc, wiretest.ConnectQuiet+"PING\r\n")
 		if rest, err := io.ReadAll(nc); len(rest) > 0 {
 			t.Errorf("%q, %v", rest, err)
 		}
 	})
 	t.Run("silence", func(t *testing.T) {
-		nc, _ := plain(t, n)
+		nc, _ := dialPlain(t, n)
 		if rest, err := io.ReadAll(nc); len(rest) > 0 || err != nil {
 			t.Errorf("%q, %v", rest, err)
 		}
 	})
 	t.Run("old version", func(t *testing.T) {
-		nc, _ := plain(t, n)
+		nc, _ := dialPlain(t, n)
 		config := p.client("")
 		config.MinVersion, config.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
 		if err := tls.Client(nc, config).Handshake(); err == nil {
 			t.Error("the handshake has succeeded")
 		}
 	})
-	wiretest.Eventually(t, "everybody to be gone", func() bool { return n.Stats().Connections == 0 })
+	wiretest.Eventually(t, "no client is left", func() bool { return n.Stats().Connections == 0 })
 }
 
 func TestTLSVerify(t *testing.T) {
@@ -328,7 +211,7 @@ func TestTLSVerify(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			node := startNode(t, Options{TLS: p.options(test.tune), Authenticator: test.users})
-			nc, info := plain(t, node)
+			nc, info := dialPlain(t, node)
 			if !info.TLSVerify {
 				t.Error("INFO lacks tls_verify")
 			}
@@ -351,25 +234,25 @@ func TestTLSVerify(t *testing.T) {
 		n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Verify, f.PinnedCerts = true, []string{c.Pin} })})
 		config := p.client("")
 		config.Certificates = []tls.Certificate{pair}
-		secureDial(t, n, config, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
+		dialTLS(t, n, config, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
 	})
 }
 
 func TestTLSHandshakeFirst(t *testing.T) {
 	p := newPKI(t)
 	first := func(t *testing.T, n *Node) {
-		secure := tls.Client(bare(t, n), p.client(""))
+		secure := tls.Client(dialRaw(t, n), p.client(""))
 		if info := readInfo(t, secure); !info.TLSRequired || info.TLSAvailable != n.options().TLS.AllowPlain {
 			t.Errorf("INFO %+v", info)
 		}
-		asPeer(t, secure, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
+		wrapConn(t, secure, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
 	}
 	t.Run("only", func(t *testing.T) {
 		node := func(timeout time.Duration) *Node {
 			return startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.HandshakeFirst, f.Timeout = true, timeout })})
 		}
 		first(t, node(wiretest.Timeout))
-		if rest, err := io.ReadAll(bare(t, node(100*time.Millisecond))); len(rest) > 0 || err != nil {
+		if rest, err := io.ReadAll(dialRaw(t, node(100*time.Millisecond))); len(rest) > 0 || err != nil {
 			t.Errorf("without a handshake: %q, %v", rest, err)
 		}
 	})
@@ -378,7 +261,7 @@ func TestTLSHandshakeFirst(t *testing.T) {
 			return startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.HandshakeFirst, f.HandshakeDelay = true, delay })})
 		}
 		first(t, node(wiretest.Timeout))
-		secureDial(t, node(20*time.Millisecond), p.client(""), wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
+		dialTLS(t, node(20*time.Millisecond), p.client(""), wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
 	})
 	t.Run("with a delay, or plain", func(t *testing.T) {
 		node := func(delay time.Duration) *Node {
@@ -386,11 +269,11 @@ func TestTLSHandshakeFirst(t *testing.T) {
 				f.HandshakeFirst, f.HandshakeDelay, f.AllowPlain = true, delay, true
 			})})
 		}
-		nc, info := plain(t, node(20*time.Millisecond))
+		nc, info := dialPlain(t, node(20*time.Millisecond))
 		if info.TLSRequired || !info.TLSAvailable {
 			t.Errorf("INFO %+v", info)
 		}
-		asPeer(t, nc, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
+		wrapConn(t, nc, wiretest.ConnectQuiet+"PING\r\n").Want("PONG\r\n")
 		first(t, node(wiretest.Timeout))
 	})
 }
@@ -403,9 +286,9 @@ func TestTLSAllowPlain(t *testing.T) {
 	n := node(wiretest.Timeout)
 	sub := dial(t, n, wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
 	sub.Want("PONG\r\n")
-	secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"PUB foo 2\r\nhi\r\nPING\r\n").Want("PONG\r\n")
+	dialTLS(t, n, p.client(""), wiretest.ConnectQuiet+"PUB foo 2\r\nhi\r\nPING\r\n").Want("PONG\r\n")
 	sub.Want(wiretest.Msg("foo", "1", "hi"))
-	// Whoever takes longer than a handshake may has to be plain.
+	// A client that stays silent beyond the handshake timeout is treated as plaintext.
 	late := dial(t, node(100*time.Millisecond), "")
 	late.Conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
 	if _, err := late.Reader.ReadByte(); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -419,8 +302,8 @@ func TestTLSAllowPlain(t *testing.T) {
 func TestTLSRateLimit(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.RateLimit = 1 })})
-	wiretest.Eventually(t, "a connection to be refused", func() bool {
-		nc, _ := plain(t, n)
+	wiretest.Eventually(t, "a connection is refused", func() bool {
+		nc, _ := dialPlain(t, n)
 		defer nc.Close()
 		err := tls.Client(nc, p.client("")).Handshake()
 		var record tls.RecordHeaderError
@@ -428,7 +311,7 @@ func TestTLSRateLimit(t *testing.T) {
 	})
 }
 
-// TestTLSRateLimitIsShared has an address begin more handshakes than there may be in a second. Others get in.
+// TestTLSRateLimitIsShared checks that one address above the handshake rate limit does not lock out others.
 func TestTLSRateLimitIsShared(t *testing.T) {
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.RateLimit = 20 })})
@@ -436,39 +319,39 @@ func TestTLSRateLimitIsShared(t *testing.T) {
 		for range 40 {
 			dialFrom(t, n, "127.0.0.2").Close()
 		}
-		secureDial(t, n, p.client(""), wiretest.ConnectQuiet).Sync()
+		dialTLS(t, n, p.client(""), wiretest.ConnectQuiet).Sync()
 	}
 }
 
-// TestTLSNewCertificate changes the certificate under a node that runs.
+// TestTLSNewCertificate replaces the certificate of a running node.
 func TestTLSNewCertificate(t *testing.T) {
 	p := newPKI(t)
 	var current atomic.Pointer[tls.Config]
 	opts := p.options(nil)
 	current.Store(opts.Config())
 	n := startNode(t, Options{TLS: &TLSOptions{Config: current.Load}})
-	serial := func() string {
-		nc, _ := plain(t, n)
+	commonName := func() string {
+		nc, _ := dialPlain(t, n)
 		secure := tls.Client(nc, p.client(""))
 		if err := secure.Handshake(); err != nil {
 			t.Fatal(err)
 		}
 		return secure.ConnectionState().PeerCertificates[0].Subject.CommonName
 	}
-	old := secureDial(t, n, p.client(""), wiretest.ConnectQuiet)
-	if name := serial(); name != "server" {
+	old := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet)
+	if name := commonName(); name != "server" {
 		t.Errorf("certificate of %q", name)
 	}
 	p.server = p.issue("renewed")
 	current.Store(p.options(nil).Config())
-	if name := serial(); name != "renewed" {
+	if name := commonName(); name != "renewed" {
 		t.Errorf("certificate of %q", name)
 	}
 	old.Send("PING\r\n")
 	old.Want("PONG\r\n")
 }
 
-// TestTLSShutdown stops a node while clients are in all stages.
+// TestTLSShutdown stops a node with clients before and after their handshake.
 func TestTLSShutdown(t *testing.T) {
 	p := newPKI(t)
 	for _, tune := range []func(*certs.Files){
@@ -480,11 +363,11 @@ func TestTLSShutdown(t *testing.T) {
 		opts := p.options(tune)
 		opts.Timeout = wiretest.Timeout
 		n := startNode(t, Options{TLS: opts})
-		silent := bare(t, n)
-		wiretest.Eventually(t, "the client", func() bool { return n.Stats().Connections == 1 })
+		silent := dialRaw(t, n)
+		wiretest.Eventually(t, "the client is accepted", func() bool { return n.Stats().Connections == 1 })
 		var connected *wiretest.Conn
 		if !opts.HandshakeFirst {
-			connected = secureDial(t, n, p.client(""), wiretest.ConnectQuiet+"PING\r\n")
+			connected = dialTLS(t, n, p.client(""), wiretest.ConnectQuiet+"PING\r\n")
 			connected.Want("PONG\r\n")
 		}
 		begun := time.Now()
@@ -499,8 +382,23 @@ func TestTLSShutdown(t *testing.T) {
 		}
 		if connected != nil {
 			if _, err := io.ReadAll(connected.Reader); err != nil {
-				t.Errorf("a client does not learn that nothing was cut off: %v", err)
+				t.Errorf("the TLS stream did not end cleanly: %v", err)
 			}
 		}
 	}
+}
+
+// TestPanicInHandshake checks that a panic in a TLS handshake closes only that connection. A nil private key
+// causes the panic.
+func TestPanicInHandshake(t *testing.T) {
+	n := startNode(t, Options{TLS: &TLSOptions{HandshakeFirst: true, Config: func() *tls.Config {
+		return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{{}}, PrivateKey: (*ecdsa.PrivateKey)(nil)}}}
+	}}})
+	for i := range uint64(3) {
+		if err := tls.Client(dialRaw(t, n), &tls.Config{InsecureSkipVerify: true}).Handshake(); err == nil {
+			t.Error("the handshake has succeeded")
+		}
+		wiretest.Eventually(t, "the panic is counted", func() bool { return n.Stats().PanickedClients == i+1 })
+	}
+	wiretest.Eventually(t, "no client is left", func() bool { return n.clients.Stats().Connections == 0 })
 }

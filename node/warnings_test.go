@@ -42,11 +42,11 @@ func TestWarnings(t *testing.T) {
 	n.EndWarning(WarnLogFile, "There is room again")
 	logged("There is room again", 1)
 	if got := n.Warnings(); len(got) != 0 {
-		t.Errorf("%v is still wrong", got)
+		t.Errorf("warnings = %v, want none", got)
 	}
 }
 
-// TestWarningOfIntermediateCertificate has the certificate of a node outlast the one that leads from there to the authority.
+// TestWarningOfIntermediateCertificate uses an intermediate certificate that expires before the server's.
 func TestWarningOfIntermediateCertificate(t *testing.T) {
 	p := newPKI(t)
 	issue := func(name string, days int) (c certtest.Certificate, text string) {

@@ -3,7 +3,6 @@ package node
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +21,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// startWeb runs a node that serves WebSocket clients in clear, and what tune changes of that.
+// startWeb runs a node with a plaintext WebSocket port. If tune is not nil, it changes the options first.
 func startWeb(t testing.TB, opts Options, tune func(*WebSocketOptions)) *Node {
 	t.Helper()
 	opts.WebSocket = &WebSocketOptions{Port: RandomPort, NoTLS: true}
@@ -46,15 +45,15 @@ func dialWeb(t testing.TB, n *Node, opts *websocket.DialOptions) *websocket.Conn
 	return ws
 }
 
-// webPeer is dial over WebSocket.
-func webPeer(t testing.TB, n *Node, opts *websocket.DialOptions, send string) *wiretest.Conn {
+// webClient is like dial, but over WebSocket.
+func webClient(t testing.TB, n *Node, opts *websocket.DialOptions, send string) *wiretest.Conn {
 	t.Helper()
 	return wiretest.Open(t, websocket.NetConn(t.Context(), dialWeb(t, n, opts), websocket.MessageBinary), send)
 }
 
 func TestWebSocketMessages(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
-	web := webPeer(t, n, nil, wiretest.ConnectQuiet+"SUB a.> 1\r\n")
+	web := webClient(t, n, nil, wiretest.ConnectQuiet+"SUB a.> 1\r\n")
 	web.Sync()
 	tcp := dial(t, n, wiretest.ConnectQuiet+"SUB b.> 2\r\n")
 	tcp.Sync()
@@ -69,8 +68,8 @@ func TestWebSocketMessages(t *testing.T) {
 	tcp.Want(wiretest.Msg("b.d", "2", large))
 }
 
-// TestWebSocketBorders has operations and messages of WebSocket begin and end at different places.
-func TestWebSocketBorders(t *testing.T) {
+// TestWebSocketFraming checks that commands need not align with WebSocket messages.
+func TestWebSocketFraming(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
 	ctx := t.Context()
 	all := wiretest.ConnectQuiet + "SUB a 1\r\nPUB a 3\r\nabc\r\nPUB a 0\r\n\r\nPING\r\n"
@@ -109,8 +108,8 @@ func TestWebSocketBorders(t *testing.T) {
 	}
 }
 
-// TestWebSocketGathers checks that what waits for a client becomes few messages.
-func TestWebSocketGathers(t *testing.T) {
+// TestWebSocketBatching checks that a backlog is sent in few WebSocket messages.
+func TestWebSocketBatching(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
 	ws := dialWeb(t, n, nil)
 	ctx := t.Context()
@@ -139,7 +138,7 @@ func TestWebSocketGathers(t *testing.T) {
 		total += len(b)
 	}
 	if messages > number {
-		t.Errorf("%d messages came in %d", number, messages)
+		t.Errorf("%d messages took %d WebSocket messages", number, messages)
 	}
 }
 
@@ -158,7 +157,7 @@ func TestWebSocketInfo(t *testing.T) {
 	}
 }
 
-// TestWebSocketURLs checks that WebSocket clients are told of WebSocket ports, and others of others.
+// TestWebSocketURLs checks that WebSocket clients receive WebSocket URLs, and TCP clients receive TCP URLs.
 func TestWebSocketURLs(t *testing.T) {
 	cluster := ClusterOptions{Host: "127.0.0.1", Port: RandomPort, Name: "C", NoGossip: true}
 	one := startWeb(t, Options{Cluster: cluster}, nil)
@@ -166,7 +165,7 @@ func TestWebSocketURLs(t *testing.T) {
 	two := startWeb(t, Options{Cluster: cluster}, func(o *WebSocketOptions) { o.Advertise = "two:1" })
 	startNode(t, Options{Cluster: cluster})
 	hello := wiretest.ConnectQuiet[:len(wiretest.ConnectQuiet)-len("}\r\n")] + `,"protocol":1}` + "\r\nPING\r\n"
-	web, tcp := webPeer(t, one, nil, hello), dial(t, one, hello)
+	web, tcp := webClient(t, one, nil, hello), dial(t, one, hello)
 	web.Want("PONG\r\n")
 	tcp.Want("PONG\r\n")
 	web.WantInfo(func(urls []string, _ bool) bool {
@@ -179,8 +178,8 @@ func TestWebSocketURLs(t *testing.T) {
 	web.WantInfo(func(urls []string, _ bool) bool { return len(urls) == 1 })
 }
 
-// TestWebSocketEnds checks what a client is told that is disconnected.
-func TestWebSocketEnds(t *testing.T) {
+// TestWebSocketCloseStatus checks the error and close status that a disconnected client receives.
+func TestWebSocketCloseStatus(t *testing.T) {
 	users, err := auth.New(auth.Config{User: "u", Password: "p"})
 	if err != nil {
 		t.Fatal(err)
@@ -189,7 +188,7 @@ func TestWebSocketEnds(t *testing.T) {
 	for _, test := range []struct {
 		name, send string
 		shutdown   bool
-		last       string // what is sent in the end
+		last       string // the last data before the close frame
 		status     websocket.StatusCode
 		reason     string
 	}{
@@ -208,7 +207,7 @@ func TestWebSocketEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			if test.shutdown {
-				wiretest.Eventually(t, "the client is there", func() bool { return n.clients.Stats().Connections == 1 })
+				wiretest.Eventually(t, "the client is connected", func() bool { return n.clients.Stats().Connections == 1 })
 				go n.Shutdown(t.Context())
 			}
 			var text []byte
@@ -231,12 +230,12 @@ func TestWebSocketEnds(t *testing.T) {
 	}
 }
 
-// TestWebSocketLeaves checks that a client may close in all ways there are.
-func TestWebSocketLeaves(t *testing.T) {
+// TestWebSocketClientCloses disconnects with and without a close handshake.
+func TestWebSocketClientCloses(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
 	for name, leave := range map[string]func(*websocket.Conn) error{
-		"in good order": func(ws *websocket.Conn) error { return ws.Close(websocket.StatusNormalClosure, "bye") },
-		"at once":       func(ws *websocket.Conn) error { return ws.CloseNow() },
+		"with a handshake": func(ws *websocket.Conn) error { return ws.Close(websocket.StatusNormalClosure, "bye") },
+		"at once":          func(ws *websocket.Conn) error { return ws.CloseNow() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			ws := dialWeb(t, n, nil)
@@ -279,94 +278,7 @@ func TestWebSocketCompression(t *testing.T) {
 	}
 }
 
-func TestWebSocketCookies(t *testing.T) {
-	users, err := auth.New(auth.Config{Users: []auth.User{
-		{Name: "web", Password: "w", ConnectionTypes: []string{"WEBSOCKET"}},
-		{Name: "tcp", Password: "t", ConnectionTypes: []string{"STANDARD"}},
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := startWeb(t, Options{Authenticator: users}, func(o *WebSocketOptions) { o.UserCookie, o.PassCookie = "u", "p" })
-	for _, test := range []struct {
-		name, cookies, connect string
-		ok                     bool
-	}{
-		{"cookies", "u=web; p=w", `{}`, true},
-		{"in CONNECT", "", `{"user":"web","pass":"w"}`, true},
-		{"CONNECT counts more", "u=web; p=x", `{"user":"web","pass":"w"}`, true},
-		{"both together", "p=w", `{"user":"web"}`, true},
-		{"wrong cookie", "u=web; p=x", `{}`, false},
-		{"others", "user=web; pass=w", `{}`, false},
-		{"not over WebSocket", "u=tcp; p=t", `{}`, false},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			p := webPeer(t, n, &websocket.DialOptions{HTTPHeader: http.Header{"Cookie": {test.cookies}}}, "")
-			p.Send("CONNECT " + test.connect + "\r\nPING\r\n")
-			if want := map[bool]string{true: "+OK", false: "-ERR 'Authorization Violation'"}[test.ok]; p.Line() != want {
-				t.Errorf("want %s", want)
-			}
-		})
-	}
-}
-
-// TestWebSocketAuthenticator has WebSocket clients judged by other rules than the rest.
-func TestWebSocketAuthenticator(t *testing.T) {
-	users := auth.Config{Users: []auth.User{{Name: "guest", Password: "g"}, {Name: "u", Password: "p"}}}
-	all, err := auth.New(users)
-	if err != nil {
-		t.Fatal(err)
-	}
-	users.NoAuthUser = "guest"
-	guests, err := auth.New(users)
-	if err != nil {
-		t.Fatal(err)
-	}
-	opts := Options{Authenticator: all}
-	n := startWeb(t, opts, func(o *WebSocketOptions) { o.Authenticator = guests })
-	web := webPeer(t, n, nil, wiretest.ConnectQuiet)
-	web.Sync()
-	dial(t, n, "PING\r\n").WantEnd("-ERR 'Authorization Violation'\r\n")
-
-	opts = *n.options()
-	without := *opts.WebSocket
-	without.Authenticator = nil
-	opts.WebSocket = &without
-	if err := n.Reload(t.Context(), opts); err != nil {
-		t.Fatal(err)
-	}
-	wiretest.Eventually(t, "guests are not welcome any more", func() bool { return n.clients.Stats().Connections == 0 })
-}
-
-func TestWebSocketOptions(t *testing.T) {
-	for _, test := range []struct {
-		opts WebSocketOptions
-		want string
-	}{
-		{WebSocketOptions{Port: 80}, "websocket tls: there is no certificate; configure one, or no_tls to serve clients in clear"},
-		{WebSocketOptions{Port: 80, TLS: &TLSOptions{Config: func() *tls.Config { return nil }, RateLimit: 1}},
-			"websocket tls: connection_rate_limit is for the client port, leave it out"},
-		{WebSocketOptions{NoTLS: true}, "websocket port: 0 is not a port, use 1 to 65535, or -1 for a random one"},
-		{WebSocketOptions{NoTLS: true, Port: 80, Advertise: "a:b"}, `websocket advertise: "b" is not a port`},
-		{WebSocketOptions{NoTLS: true, Port: 80, HandshakeTimeout: -1}, "websocket handshake_timeout: -1ns is negative"},
-		{WebSocketOptions{NoTLS: true, Port: 80, AllowedOrigins: []string{"example.com"}},
-			`websocket allowed_origins: "example.com" is not an origin, write it like https://example.com`},
-		{WebSocketOptions{NoTLS: true, Port: 80, AllowedOrigins: []string{"https://a/b"}},
-			`websocket allowed_origins: "https://a/b" is more than an origin, give only the scheme, host and port`},
-		{WebSocketOptions{NoTLS: true, Port: 80, Headers: map[string]string{"a b": "c"}},
-			`websocket headers: "a b" is not the name of a header`},
-		{WebSocketOptions{NoTLS: true, Port: 80, Headers: map[string]string{"a": "b\r\nc: d"}},
-			"websocket headers: the value of a has characters that a header cannot have"},
-		{WebSocketOptions{NoTLS: true, Port: 80, Headers: map[string]string{"sec-websocket-accept": "c"}},
-			"websocket headers: Sec-Websocket-Accept belongs to the protocol, leave it out"},
-	} {
-		if err := (Options{WebSocket: &test.opts}).Validate(); err == nil || err.Error() != test.want {
-			t.Errorf("%+v: %v, want %s", test.opts, err, test.want)
-		}
-	}
-}
-
-// TestWebSocketSlowConsumer checks that a client that does not read is cut.
+// TestWebSocketSlowConsumer checks that a client that does not read is disconnected.
 func TestWebSocketSlowConsumer(t *testing.T) {
 	n := startWeb(t, Options{MaxPending: 2 << 20}, nil)
 	ws := dialWeb(t, n, nil)
@@ -408,26 +320,10 @@ func TestWebSocketLibrary(t *testing.T) {
 	}
 }
 
-// TestWebSocketLameDuck checks that the port is closed, and clients are told.
-func TestWebSocketLameDuck(t *testing.T) {
-	n := startWeb(t, Options{}, nil)
-	setLameDuck(n, time.Second, 500*time.Millisecond)
-	hello := wiretest.ConnectQuiet[:len(wiretest.ConnectQuiet)-len("}\r\n")] + `,"protocol":1}` + "\r\nPING\r\n"
-	p := webPeer(t, n, nil, hello)
-	p.Want("PONG\r\n")
-	go n.LameDuck(t.Context())
-	p.WantInfo(func(_ []string, lame bool) bool { return lame })
-	if nc, err := net.Dial("tcp", n.WebSocketAddr().String()); err == nil {
-		nc.Close()
-		t.Error("the port is open")
-	}
-	<-n.Done()
-}
-
-// TestWebSocketReload changes what can change while clients are connected, and what cannot.
+// TestWebSocketReload checks which WebSocket options a reload can change.
 func TestWebSocketReload(t *testing.T) {
 	n := startWeb(t, Options{}, nil)
-	p := webPeer(t, n, nil, wiretest.ConnectQuiet+"SUB a 1\r\n")
+	p := webClient(t, n, nil, wiretest.ConnectQuiet+"SUB a 1\r\n")
 	p.Sync()
 	page := &websocket.DialOptions{HTTPHeader: http.Header{"Origin": {"https://example.com"}}}
 	change := func(f func(*Options)) error {
@@ -441,12 +337,12 @@ func TestWebSocketReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := websocket.Dial(t.Context(), n.WebSocketURL(), page); err == nil {
-		t.Error("the page of another origin is let in")
+		t.Error("a page from another origin was accepted")
 	}
 	if err := change(func(o *Options) { o.WebSocket.AllowedOrigins = []string{"https://example.com"} }); err != nil {
 		t.Fatal(err)
 	}
-	webPeer(t, n, page, wiretest.ConnectQuiet+"PUB a 1\r\n1\r\n")
+	webClient(t, n, page, wiretest.ConnectQuiet+"PUB a 1\r\n1\r\n")
 	p.Want(wiretest.Msg("a", "1", "1"))
 	for want, f := range map[string]func(*Options){
 		"websocket port: it cannot be opened or closed":          func(o *Options) { o.WebSocket = nil },
@@ -460,8 +356,8 @@ func TestWebSocketReload(t *testing.T) {
 	}
 }
 
-// TestWebSocketIdle has many connections that never become those of clients. Nobody notices them, and a node
-// does not wait for them when it stops.
+// TestWebSocketIdle opens many connections that never finish the handshake. They neither count as clients nor
+// delay shutdown.
 func TestWebSocketIdle(t *testing.T) {
 	p := newPKI(t)
 	for name, tune := range map[string]func(*WebSocketOptions){
@@ -480,7 +376,7 @@ func TestWebSocketIdle(t *testing.T) {
 			}
 			client := &http.Client{Transport: &http.Transport{TLSClientConfig: p.client("")}}
 			defer client.CloseIdleConnections()
-			webPeer(t, n, &websocket.DialOptions{HTTPClient: client}, wiretest.ConnectQuiet).Sync()
+			webClient(t, n, &websocket.DialOptions{HTTPClient: client}, wiretest.ConnectQuiet).Sync()
 			ctx, cancel := context.WithTimeout(t.Context(), wiretest.Timeout)
 			defer cancel()
 			if err := n.Shutdown(ctx); err != nil {

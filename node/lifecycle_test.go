@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -12,11 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"shoal/node/auth"
 	"shoal/wire/wiretest"
 )
 
-func TestShutdownEndsClientsWithoutAWord(t *testing.T) {
+func TestShutdownClosesClientsWithoutError(t *testing.T) {
 	n := startNode(t, Options{})
 	p := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\n")
 	p.Sync()
@@ -74,7 +74,7 @@ func TestShutdownGivesUpOnConsumersThatDoNotRead(t *testing.T) {
 		t.Errorf("shutdown: %v", err)
 	}
 	if got := n.Stats().PendingBytes; got != 0 {
-		t.Errorf("%d bytes still wait", got)
+		t.Errorf("%d bytes are still pending", got)
 	}
 }
 
@@ -91,97 +91,17 @@ func TestStartReportsOccupiedPort(t *testing.T) {
 	<-m.Done()
 }
 
-func TestValidate(t *testing.T) {
-	tests := []struct {
-		opts Options
-		want string // part of the error, or empty
-	}{
-		{Options{}, ""},
-		{Options{Port: 99999}, "port: 99999"},
-		{Options{Port: -2}, "port: -2"},
-		{Options{MaxPayload: 100, MaxPending: 99}, "max_payload"},
-		{Options{MaxSubscriptionTokens: 256}, "max_subscription_tokens"},
-		{Options{MaxControlLine: -1}, "max_control_line"},
-		{Options{ClientAdvertise: "host:port"}, "client_advertise"},
-		{Options{ClientAdvertise: ":0"}, "client_advertise"},
-		{Options{ClientAdvertise: "host"}, ""},
-		{Options{ClientAdvertise: "[::1]:4222"}, ""},
-		{Options{ClientAdvertise: "[::1]"}, ""},
-		{Options{ClientAdvertise: "[::1"}, "client_advertise"},
-	}
-	for _, test := range tests {
-		err := test.opts.Validate()
-		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
-			t.Errorf("%+v: got %v, want %q", test.opts, err, test.want)
-		}
-	}
-}
-
-func TestAuthentication(t *testing.T) {
-	users, err := auth.New(auth.Config{User: "u", Password: "p"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	const denied, late = authViolation, "-ERR 'Authentication Timeout'\r\n"
-	tests := []struct {
-		name, send, want string
-		ends             bool
-	}{
-		{"good", `CONNECT {"verbose":false,"user":"u","pass":"p"}` + "\r\nPING\r\n", "PONG\r\n", false},
-		{"wrong password", `CONNECT {"user":"u","pass":"x"}` + "\r\nPING\r\n", denied, true},
-		{"no credentials", "CONNECT {}\r\n", denied, true},
-		{"something else first", "PING\r\n", denied, true},
-		{"nothing", "", late, true},
-		{"half a CONNECT", "CONNECT {", late, true},
-	}
-	// Whoever is to be in time has more of it than a machine may make him wait.
-	n := startNode(t, Options{Authenticator: users, AuthTimeout: wiretest.Timeout})
-	hasty := startNode(t, Options{Authenticator: users, AuthTimeout: 200 * time.Millisecond})
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			at := n
-			if test.want == late {
-				at = hasty
-			}
-			p := dial(t, at, test.send)
-			if test.ends {
-				p.WantEnd(test.want)
-			} else {
-				p.Want(test.want)
-			}
-		})
-	}
-}
-
-// recorder is a log handler that keeps what is written as text.
-type recorder struct {
-	mu   sync.Mutex // guards text
-	text strings.Builder
-}
-
-func (r *recorder) Write(b []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.text.Write(b)
-}
-
-func (r *recorder) String() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.text.String()
-}
-
 func TestTraceHidesSecrets(t *testing.T) {
-	var log recorder
+	var log wiretest.Log
 	n := startNode(t, Options{
 		MaxTracedPayload: 4,
 		Logger:           slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: LevelTrace})),
 	})
-	p := dial(t, n, `CONNECT {"verbose":false,"user":"u","pass":"geheim","auth_token":"geheim","name":"app"}`+"\r\n")
+	p := dial(t, n, `CONNECT {"verbose":false,"user":"u","pass":"hunter2","auth_token":"hunter2","name":"app"}`+"\r\n")
 	p.Send("SUB a 1\r\nPUB a 6\r\nsecret\r\n")
 	p.Want(wiretest.Msg("a", "1", "secret"))
 	p.Sync()
-	dial(t, n, `CONNECT {"pass":"geheim"`+"\r\n").WantEnd("")
+	dial(t, n, `CONNECT {"pass":"hunter2"`+"\r\n").WantEnd("")
 	wiretest.Eventually(t, "the connection's end is logged", func() bool {
 		return strings.Contains(log.String(), "Protocol Violation")
 	})
@@ -190,7 +110,7 @@ func TestTraceHidesSecrets(t *testing.T) {
 			t.Errorf("the trace lacks %q", want)
 		}
 	}
-	if strings.Contains(log.String(), "geheim") {
+	if strings.Contains(log.String(), "hunter2") {
 		t.Error("a secret got into the log")
 	}
 }
@@ -212,8 +132,8 @@ func TestInProcessConn(t *testing.T) {
 	p.Sync()
 }
 
-// TestManyConnectionsComeAndGo leaves nothing behind.
-func TestManyConnectionsComeAndGo(t *testing.T) {
+// TestConnectionChurn checks that short-lived connections leave no state behind.
+func TestConnectionChurn(t *testing.T) {
 	n := startNode(t, Options{})
 	var wg sync.WaitGroup
 	for i := range 200 {
@@ -242,11 +162,110 @@ func TestManyConnectionsComeAndGo(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	wiretest.Eventually(t, "all are gone", func() bool {
+	wiretest.Eventually(t, "all clients are gone", func() bool {
 		s := n.Stats()
 		return s.Connections == 0 && s.Subscriptions == 0 && s.PendingBytes == 0
 	})
 	if got := n.Stats().TotalConnections; got != 200 {
 		t.Errorf("%d connections, want 200", got)
+	}
+}
+
+// TestReady checks that the first message of a new node's first client reaches subscribers elsewhere.
+func TestReady(t *testing.T) {
+	nodes := startMesh(t, 3)
+	var subs []*wiretest.Conn
+	for _, n := range nodes {
+		s := dial(t, n, wiretest.ConnectQuiet+"SUB first 1\r\n")
+		s.Sync()
+		subs = append(subs, s)
+	}
+	for i := range 20 {
+		n := startPeer(t, fmt.Sprintf("late%d", i), ClusterOptions{}, nodes[i%3:i%3+1])
+		p := dial(t, n, wiretest.ConnectQuiet+"PUB first 2\r\nhi\r\n")
+		p.Sync()
+		for _, s := range subs {
+			s.Want(wiretest.Msg("first", "1", "hi"))
+		}
+		p.Conn.Close() // so that Shutdown does not wait for it
+		if err := n.Shutdown(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestReadyTimeout checks that a silent peer delays the start only until the timeout.
+func TestReadyTimeout(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0") // never responds
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	cluster := ClusterOptions{ReadyTimeout: 10 * time.Millisecond}
+	cluster.Routes = append(cluster.Routes, mustURL(t, "nats://"+l.Addr().String()))
+	n := startPeer(t, "n", cluster, nil)
+	if n.Synchronized() {
+		t.Error("the node reports that it is synchronized")
+	}
+	dial(t, n, wiretest.ConnectQuiet).Sync()
+}
+
+// TestShutdownForwardsUnreadMessages stops a node that has unread input from a publisher, while a peer keeps
+// sending to the node. Every message must reach the peer.
+func TestShutdownForwardsUnreadMessages(t *testing.T) {
+	const count = 100_000 // takes longer to process than the node waits for a silent client
+	for range 2 {
+		nodes := startMembers(t, 2) // gossip announces the leave before the last message arrives
+		s := dial(t, nodes[0], wiretest.ConnectQuiet+"SUB p 1\r\n")
+		s.Sync()
+		dial(t, nodes[1], wiretest.ConnectQuiet+"SUB noise 1\r\n").Sync()
+		waitForInterest(t, nodes[0], 1)
+		waitForInterest(t, nodes[1], 1)
+		noise := dial(t, nodes[0], wiretest.ConnectQuiet)
+		batch := []byte(strings.Repeat("PUB noise 100\r\n"+strings.Repeat("x", 100)+"\r\n", 100))
+		stop := repeat(t, func() error {
+			_, err := noise.Conn.Write(batch)
+			return err
+		})
+		p := dial(t, nodes[1], wiretest.ConnectQuiet)
+		p.Send(strings.Repeat("PUB p 2\r\nhi\r\n", count))
+		if err := nodes[1].Shutdown(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+		stop()
+		for range count / 100 {
+			s.Want(strings.Repeat(wiretest.Msg("p", "1", "hi"), 100))
+		}
+		s.Sync()
+	}
+}
+
+// TestShutdownWaitsForSlowPeer stops a node whose peer reads late and keeps sending. No message may be lost.
+func TestShutdownWaitsForSlowPeer(t *testing.T) {
+	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil)
+	p := joinRoute(t, n, "X")
+	p.Send("RS+ $G p\r\n")
+	p.Sync()
+	const count, size = 20, 100_000
+	c := dial(t, n, wiretest.ConnectQuiet)
+	c.Send(strings.Repeat(fmt.Sprintf("PUB p %d\r\n%s\r\n", size, strings.Repeat("x", size)), count))
+	c.Sync()
+	ended := make(chan error)
+	go func() { ended <- n.Shutdown(context.Background()) }()
+	c.WantEnd("")
+	for range 100 { // the node has stopped reading the route for most of this time
+		if _, err := io.WriteString(p.Conn, "RS+ $G q\r\nRS- $G q\r\n"); err != nil {
+			break
+		}
+		time.Sleep(3 * time.Millisecond)
+	}
+	p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
+	got, err := io.ReadAll(p.Reader)
+	if n := strings.Count(string(got), "RMSG $G p "); n != count || err != nil {
+		t.Errorf("%d of %d messages came (%v)", n, count, err)
+	}
+	p.Conn.Close()
+	if err := <-ended; err != nil {
+		t.Error(err)
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// guestsOf has who presents nothing be a user of another account, which imports from the global one what is said there.
-func guestsOf(t testing.TB, account string) func(*Options) {
+// guestsIn returns a change that puts anonymous clients into an account. The account imports to.* from the
+// global account.
+func guestsIn(t testing.TB, account string) func(*Options) {
 	guests := withNoAuthUser(t, "guest", auth.User{Name: "guest", Password: "p", Account: account})
 	return func(o *Options) {
 		o.Authenticator = guests
@@ -23,11 +24,11 @@ func guestsOf(t testing.TB, account string) func(*Options) {
 	}
 }
 
-// noLogin lets everybody in.
+// noLogin removes authentication and accounts.
 func noLogin(o *Options) { o.Authenticator, o.Accounts = nil, nil }
 
-// Clients go to other accounts and back while they talk to each other. Nobody is disconnected, and each message
-// arrives, once.
+// TestReloadMovesClients moves clients between accounts while they exchange messages. All stay connected, and
+// each message arrives once.
 func TestReloadMovesClients(t *testing.T) {
 	n := startNode(t, Options{})
 	clients := make([]*wiretest.Conn, 100)
@@ -35,7 +36,7 @@ func TestReloadMovesClients(t *testing.T) {
 		clients[i] = dial(t, n, fmt.Sprintf("%sSUB to.%d 1\r\nSUB to.all 2\r\nSUB group g%d 3\r\n", wiretest.ConnectQuiet, i, i))
 		clients[i].Sync()
 	}
-	reloads := []func(*Options){guestsOf(t, "A"), guestsOf(t, "B"), noLogin, guestsOf(t, "A")}
+	reloads := []func(*Options){guestsIn(t, "A"), guestsIn(t, "B"), noLogin, guestsIn(t, "A")}
 	opts := *n.options()
 	done := make(chan struct{})
 	defer func() { <-done }()
@@ -85,7 +86,7 @@ func TestReloadMovesClients(t *testing.T) {
 		case "A":
 			wantClients, want = len(clients), 3*len(clients)
 		case GlobalAccount:
-			want = 2 * len(clients) // what A imports
+			want = 2 * len(clients) // A's imports
 		}
 		if got := a.Connections; got != wantClients {
 			t.Errorf("account %s counts %d clients, want %d", name, got, wantClients)
@@ -101,8 +102,9 @@ func TestReloadMovesClients(t *testing.T) {
 	}
 }
 
-// Clients subscribe, unsubscribe, come and go while they are moved, and nothing of them is left behind.
-func TestReloadMovesWhoComesAndGoes(t *testing.T) {
+// TestReloadMovesDuringChurn moves clients while they connect, subscribe, unsubscribe and disconnect. No
+// state may remain.
+func TestReloadMovesDuringChurn(t *testing.T) {
 	n := startNode(t, Options{})
 	done := make(chan struct{})
 	defer func() { <-done }()
@@ -112,7 +114,7 @@ func TestReloadMovesWhoComesAndGoes(t *testing.T) {
 		for i := range 200 {
 			changed := opts
 			if i%2 == 0 {
-				guestsOf(t, "A")(&changed)
+				guestsIn(t, "A")(&changed)
 			}
 			if err := n.Reload(context.Background(), changed); err != nil {
 				t.Error(err)
@@ -127,7 +129,7 @@ func TestReloadMovesWhoComesAndGoes(t *testing.T) {
 		}
 		c := dial(t, n, wiretest.ConnectQuiet)
 		for i := range 20 {
-			// A request and its reply, with an inbox that ends by itself, on one connection.
+			// One connection sends a request and its responses. The inbox unsubscribes automatically.
 			inbox := fmt.Sprintf("to.inbox%d", i)
 			c.Send(fmt.Sprintf("SUB to.service 1\r\nSUB %s 2\r\nUNSUB 2 2\r\nPUB to.service %s 0\r\n\r\n", inbox, inbox))
 			c.Want("MSG to.service 1 " + inbox + " 0\r\n\r\n")
@@ -142,19 +144,20 @@ func TestReloadMovesWhoComesAndGoes(t *testing.T) {
 	waitForEmptyAccounts(t, n)
 }
 
-// Peers know where a client is before it publishes there, so that it gets responses.
+// TestReloadMovesInCluster checks that peers learn a moved client's subscriptions before its first request,
+// so that the response arrives.
 func TestReloadMovesInCluster(t *testing.T) {
 	a := startPeer(t, "a", ClusterOptions{Name: "C"}, nil)
 	b := startPeer(t, "b", ClusterOptions{Name: "C"}, []*Node{a})
 	waitForMesh(t, []*Node{a, b})
-	reload(t, b, guestsOf(t, "A"))
+	reload(t, b, guestsIn(t, "A"))
 	service := dial(t, b, wiretest.ConnectQuiet+"SUB service 1\r\n")
 	service.Sync()
 	client := dial(t, a, wiretest.ConnectQuiet+"SUB inbox 1\r\n")
 	client.Sync()
 	wiretest.Eventually(t, "the service is known", func() bool { return a.Index("A").Subscriptions == 1 })
 	for range 10 {
-		reload(t, a, guestsOf(t, "A"))
+		reload(t, a, guestsIn(t, "A"))
 		client.Send("PUB service inbox 0\r\n\r\n")
 		service.Want("MSG service 1 inbox 0\r\n\r\n")
 		service.Send("PUB inbox 2\r\nhi\r\n")
@@ -164,7 +167,7 @@ func TestReloadMovesInCluster(t *testing.T) {
 	}
 }
 
-// A node that stops does not wait for clients that move, nor they for it.
+// TestReloadMovesWhileNodeStops checks that moving clients and stopping do not block each other.
 func TestReloadMovesWhileNodeStops(t *testing.T) {
 	n := startNode(t, Options{})
 	setLameDuck(n, 200*time.Millisecond, 10*time.Millisecond)
@@ -184,7 +187,7 @@ func TestReloadMovesWhileNodeStops(t *testing.T) {
 			stops = true
 		default:
 		}
-		reload(t, n, guestsOf(t, "A"))
+		reload(t, n, guestsIn(t, "A"))
 		reload(t, n, noLogin)
 	}
 	if got := n.Index("").Subscriptions; got != 0 {

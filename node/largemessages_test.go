@@ -10,10 +10,11 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// largeSize is the size of messages that need room for one MiB each.
+// largeSize is a payload size that takes one MiB of the inbound budget.
 const largeSize = 1_000_000
 
-// TestLargeMessagesTakeTurns has more clients send large messages than there is room for. All messages arrive.
+// TestLargeMessagesTakeTurns sends more large messages at once than the budget allows. All of them must
+// arrive.
 func TestLargeMessagesTakeTurns(t *testing.T) {
 	const publishers, messages, budget = 16, 4, 4 << 20
 	n := startTuned(t, Options{PendingBudget: budget}, tuning{maxPause: wiretest.Timeout})
@@ -35,13 +36,13 @@ func TestLargeMessagesTakeTurns(t *testing.T) {
 			}
 		}()
 	}
-	var most int64
+	var peak int64
 	for left := publishers; left > 0; {
 		select {
 		case <-sent:
 			left--
 		case <-time.After(time.Millisecond):
-			most = max(most, n.Stats().ArrivingBytes)
+			peak = max(peak, n.Stats().ArrivingBytes)
 		}
 	}
 	for _, p := range all {
@@ -50,22 +51,22 @@ func TestLargeMessagesTakeTurns(t *testing.T) {
 	if got := n.Stats().InMsgs; got != publishers*messages {
 		t.Errorf("%d messages have arrived, want %d", got, publishers*messages)
 	}
-	if most > budget/2 {
-		t.Errorf("messages that were arriving took %d bytes, want %d at most", most, budget/2)
+	if peak > budget/2 {
+		t.Errorf("messages that were arriving took %d bytes, want %d at most", peak, budget/2)
 	}
-	wiretest.Eventually(t, "all room is free", func() bool { return n.Stats().ArrivingBytes == 0 })
+	wiretest.Eventually(t, "the budget is free", func() bool { return n.Stats().ArrivingBytes == 0 })
 }
 
-// TestIncompleteMessagesGiveWay has clients that fall silent within a large message use up all room. They are left alone
-// until somebody else needs it.
-func TestIncompleteMessagesGiveWay(t *testing.T) {
+// TestStalledPublishersAreEvicted fills the budget with incomplete large messages. Their publishers stay
+// connected until another client needs the memory.
+func TestStalledPublishersAreEvicted(t *testing.T) {
 	const silent = 2
 	n := startTuned(t, Options{PendingBudget: 2 * silent << 20}, tuning{maxPause: 50 * time.Millisecond})
 	message := fmt.Sprintf("PUB s %d\r\n%s\r\n", largeSize, strings.Repeat("x", largeSize))
 	for range silent {
 		dial(t, n, wiretest.ConnectQuiet+message[:largeSize])
 	}
-	wiretest.Eventually(t, "all room is taken", func() bool { return n.Stats().ArrivingBytes == silent<<20 })
+	wiretest.Eventually(t, "the budget is used up", func() bool { return n.Stats().ArrivingBytes == silent<<20 })
 	small := dial(t, n, wiretest.ConnectQuiet+"PUB s 2\r\nhi\r\n")
 	small.Sync()
 	if got := n.Stats().Connections; got != silent+1 {
@@ -73,7 +74,7 @@ func TestIncompleteMessagesGiveWay(t *testing.T) {
 	}
 	large := dial(t, n, wiretest.ConnectQuiet+message)
 	large.Sync()
-	wiretest.Eventually(t, "those who were silent are gone", func() bool { return n.Stats().Connections == 2 })
+	wiretest.Eventually(t, "the stalled publishers are closed", func() bool { return n.Stats().Connections == 2 })
 	gone, _ := n.Connections(ConnectionQuery{State: ConnectionClosed})
 	for _, c := range gone {
 		if c.Reason != string(transport.ReasonSlowPublisher) {
@@ -85,8 +86,8 @@ func TestIncompleteMessagesGiveWay(t *testing.T) {
 	}
 }
 
-// TestMessageLargerThanAllRoom sends one that is larger than all that may arrive at a time.
-func TestMessageLargerThanAllRoom(t *testing.T) {
+// TestMessageLargerThanInboundBudget checks that a message is accepted even if it exceeds the whole budget.
+func TestMessageLargerThanInboundBudget(t *testing.T) {
 	n := startNode(t, Options{PendingBudget: 1 << 20})
 	p := dial(t, n, wiretest.ConnectQuiet)
 	for range 2 {

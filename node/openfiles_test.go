@@ -16,19 +16,19 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// withFewFiles says that this process is the one that TestFewFiles has started.
-const withFewFiles = "SHOAL_TEST_FEW_FILES"
+// fewFilesEnv is set in the child process of TestFewFiles.
+const fewFilesEnv = "SHOAL_TEST_FEW_FILES"
 
-// TestFewFiles has more clients come than the process can have descriptors. All get an answer.
+// TestFewFiles connects more clients than the server has file descriptors. Each must be served or refused.
 func TestFewFiles(t *testing.T) {
-	if os.Getenv(withFewFiles) != "" {
+	if os.Getenv(fewFilesEnv) != "" {
 		serveWithFewFiles(t)
 		return
 	}
 	server := exec.Command(os.Args[0], "-test.run=^TestFewFiles$", "-test.v")
-	server.Env = append(os.Environ(), withFewFiles+"=1")
+	server.Env = append(os.Environ(), fewFilesEnv+"=1")
 	server.Stderr = os.Stderr
-	orders, err := server.StdinPipe()
+	stdin, err := server.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,15 +46,15 @@ func TestFewFiles(t *testing.T) {
 				return said
 			}
 		}
-		t.Fatal("the server says nothing more")
+		t.Fatal("the server's output ended")
 		return ""
 	}
 	accepting := func() string {
-		fmt.Fprintln(orders)
+		fmt.Fprintln(stdin)
 		return answer()
 	}
 	t.Cleanup(func() {
-		orders.Close()
+		stdin.Close()
 		for lines.Scan() {
 		}
 		if err := server.Wait(); err != nil {
@@ -63,12 +63,12 @@ func TestFewFiles(t *testing.T) {
 	})
 	addr := answer()
 	if got := accepting(); got != "true" {
-		t.Errorf("at the beginning, whether it accepts clients is %s", got)
+		t.Errorf("Accepting = %s at the start, want true", got)
 	}
 
 	served, refused := 0, 0
 	var clients []net.Conn
-	come := func() (in bool) {
+	tryLogin := func() (in bool) {
 		nc, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func TestFewFiles(t *testing.T) {
 		if err != nil {
 			t.Fatalf("client %d gets %q, %v", len(clients), info, err)
 		}
-		if strings.HasSuffix(info, "\r\n") { // see sendAway
+		if strings.HasSuffix(info, "\r\n") { // the INFO for a refused client ends with a bare LF
 			io.WriteString(nc, login("u", "p")+"PING\r\n")
 		}
 		switch line, err := r.ReadString('\n'); line {
@@ -95,7 +95,7 @@ func TestFewFiles(t *testing.T) {
 		}
 	}
 	for range 80 {
-		if come() {
+		if tryLogin() {
 			served++
 		} else {
 			refused++
@@ -105,34 +105,36 @@ func TestFewFiles(t *testing.T) {
 		t.Errorf("%d clients are served, %d refused", served, refused)
 	}
 	if got := accepting(); got != "false" {
-		t.Errorf("in the end, whether it accepts clients is %s", got)
+		t.Errorf("Accepting = %s at the limit, want false", got)
 	}
 	for _, nc := range clients {
 		nc.Close()
 	}
-	wiretest.Eventually(t, "it accepts clients again", func() bool { return accepting() == "true" })
-	if !come() {
-		t.Error("nobody can come any more")
+	wiretest.Eventually(t, "the node accepts clients again", func() bool { return accepting() == "true" })
+	if !tryLogin() {
+		t.Error("a client is refused although files are free")
 	}
 }
 
-// serveWithFewFiles is the other process. For each line that it reads it says whether clients can come.
+// serveWithFewFiles runs in the child process. For each input line, it prints whether the node accepts
+// clients.
 func serveWithFewFiles(t *testing.T) {
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 64, Max: 64}); err != nil {
 		t.Fatal(err)
 	}
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"})})
 	fmt.Println("server:", n.Addr())
-	for orders := bufio.NewScanner(os.Stdin); orders.Scan(); {
+	for stdin := bufio.NewScanner(os.Stdin); stdin.Scan(); {
 		fmt.Println("server:", n.Accepting())
 	}
 }
 
-// TestRefusedInHaste has many connections linger already that were sent an error. One more is closed sooner than a few are.
-func TestRefusedInHaste(t *testing.T) {
-	n := startNode(t, Options{MaxConnections: -1, OpenFiles: 7}) // one lingering connection is more than an eighth
+// TestShortLingerWithFewFiles checks that a refused connection is closed early when lingering connections use
+// too many file descriptors.
+func TestShortLingerWithFewFiles(t *testing.T) {
+	n := startNode(t, Options{MaxConnections: -1, OpenFiles: 7}) // one lingering connection exceeds an eighth of the files
 	const lingerTime = 200 * time.Millisecond
-	wiretest.Eventually(t, "somebody who is refused, and stays, is closed in haste", func() bool {
+	wiretest.Eventually(t, "a refused connection is closed early", func() bool {
 		began := time.Now()
 		nc, err := net.Dial("tcp", n.Addr().String())
 		if err != nil {
@@ -141,11 +143,26 @@ func TestRefusedInHaste(t *testing.T) {
 		defer nc.Close()
 		nc.SetDeadline(began.Add(wiretest.Timeout))
 		if said, err := io.ReadAll(nc); err != nil || !strings.HasSuffix(string(said), "-ERR 'maximum connections exceeded'\r\n") {
-			t.Fatalf("it gets %q, %v", said, err)
+			t.Fatalf("got %q, %v", said, err)
 		}
 		for ; err == nil; time.Sleep(time.Millisecond) {
-			_, err = nc.Write([]byte("x")) // is dropped until the connection is closed
+			_, err = nc.Write([]byte("x")) // discarded until the server closes the connection
 		}
 		return time.Since(began) < lingerTime
 	})
+}
+
+// TestAccepting checks that Accepting is false only while the connection limit is reached.
+func TestAccepting(t *testing.T) {
+	n := startNode(t, Options{MaxConnections: 1})
+	if !n.Accepting() {
+		t.Error("an empty node does not accept clients")
+	}
+	p := dial(t, n, wiretest.ConnectQuiet)
+	p.Sync()
+	if n.Accepting() {
+		t.Error("the node accepts clients at its limit")
+	}
+	p.Conn.Close()
+	wiretest.Eventually(t, "the node accepts clients again", n.Accepting)
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"crypto/tls"
 	"net/http"
 	"strings"
 	"testing"
@@ -14,7 +13,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// pinning has clients present one of those certificates.
+// pinning returns a change that accepts only the listed certificates.
 func pinning(list ...certtest.Certificate) func(*certs.Files) {
 	return func(f *certs.Files) {
 		f.Verify = true
@@ -24,18 +23,6 @@ func pinning(list ...certtest.Certificate) func(*certs.Files) {
 	}
 }
 
-// with returns the settings of a client that has this certificate.
-func (p *pki) with(c certtest.Certificate) *tls.Config {
-	p.t.Helper()
-	pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	config := p.client("")
-	config.Certificates = []tls.Certificate{pair}
-	return config
-}
-
 func TestReloadEndsClientsWithoutPin(t *testing.T) {
 	p := newPKI(t)
 	stays, goes := p.issue("stays"), p.issue("goes")
@@ -43,12 +30,12 @@ func TestReloadEndsClientsWithoutPin(t *testing.T) {
 	pinned.AllowPlain = true
 	n := startWeb(t, Options{TLS: pinned}, func(o *WebSocketOptions) { o.TLS, o.NoTLS = pinned, false })
 	overWeb := func(c certtest.Certificate) *wiretest.Conn {
-		client := &http.Client{Transport: &http.Transport{TLSClientConfig: p.with(c)}}
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: p.clientWith(c)}}
 		t.Cleanup(client.CloseIdleConnections)
-		return webPeer(t, n, &websocket.DialOptions{HTTPClient: client}, wiretest.ConnectQuiet)
+		return webClient(t, n, &websocket.DialOptions{HTTPClient: client}, wiretest.ConnectQuiet)
 	}
-	remaining := []*wiretest.Conn{secureDial(t, n, p.with(stays), wiretest.ConnectQuiet), overWeb(stays), dial(t, n, wiretest.ConnectQuiet)}
-	leaving := []*wiretest.Conn{secureDial(t, n, p.with(goes), wiretest.ConnectQuiet), overWeb(goes)}
+	remaining := []*wiretest.Conn{dialTLS(t, n, p.clientWith(stays), wiretest.ConnectQuiet), overWeb(stays), dial(t, n, wiretest.ConnectQuiet)}
+	leaving := []*wiretest.Conn{dialTLS(t, n, p.clientWith(goes), wiretest.ConnectQuiet), overWeb(goes)}
 	for _, c := range append(remaining, leaving...) {
 		c.Sync()
 	}
@@ -81,6 +68,6 @@ func TestReloadEndsRoutesWithoutPin(t *testing.T) {
 	reload(t, a, func(o *Options) { o.Cluster.TLS = pinned(good) })
 	wiretest.Eventually(t, "a has no route to c", func() bool { return len(a.Routes()) == 1 })
 	if a.Routes()[0].ID != toB {
-		t.Error("the route to b is another one")
+		t.Error("the route to b was replaced")
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// publishUntil publishes messages of a size to a subject, waiting for each to be carried out, until
-// done.
+// publishUntil publishes messages of the given size until done returns true. It waits until each is
+// processed.
 func publishUntil(t *testing.T, p *wiretest.Conn, subject string, size int, done func() bool) (messages int) {
 	t.Helper()
 	payload := strings.Repeat("x", size)
@@ -24,7 +24,7 @@ func publishUntil(t *testing.T, p *wiretest.Conn, subject string, size int, done
 	line = "PUB " + subject + line[len("MSG  "):]
 	for deadline := time.Now().Add(wiretest.Timeout); !done(); messages++ {
 		if time.Now().After(deadline) {
-			t.Fatal("not reached while publishing")
+			t.Fatal("timed out while publishing")
 		}
 		p.Send(line)
 		p.Sync()
@@ -52,9 +52,9 @@ func TestSlowConsumerIsCut(t *testing.T) {
 	}
 	gone, _ := n.Connections(ConnectionQuery{State: ConnectionClosed})
 	if len(gone) != 1 || gone[0].Pending <= 4<<20 {
-		t.Errorf("what had waited for it is not remembered: %+v", gone)
+		t.Errorf("closed connections = %+v, want one with its backlog", gone)
 	}
-	// Nobody tells a slow consumer why: it sees what the kernel still holds, and then the end.
+	// A slow consumer gets no error. It reads the data in the kernel's buffers, and then EOF.
 	rest, _ := io.ReadAll(slow.Reader)
 	if bytes.Contains(rest[max(0, len(rest)-100):], []byte("-ERR")) {
 		t.Error("the slow consumer was sent an error")
@@ -75,11 +75,11 @@ func TestWriteDeadline(t *testing.T) {
 	dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n").Sync()
 	p := dial(t, n, wiretest.ConnectQuiet)
 	publishUntil(t, p, "s", 512<<10, func() bool { return n.Stats().SlowConsumers > 0 })
-	wiretest.Eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
+	wiretest.Eventually(t, "no bytes are pending", func() bool { return n.Stats().PendingBytes == 0 })
 }
 
-// TestLargeMessageOnASlowPath has a peer take a message in small steps. None of them needs long, but all together need more
-// than a write may take.
+// TestLargeMessageOnASlowPath reads a large routed message in small steps. Each step meets the write
+// deadline, but their sum does not.
 func TestLargeMessageOnASlowPath(t *testing.T) {
 	const size = 32 << 20
 	n := startPeer(t, "n", ClusterOptions{Name: "C", WriteDeadline: 2 * time.Second}, nil)
@@ -98,9 +98,9 @@ func TestLargeMessageOnASlowPath(t *testing.T) {
 	p.Want("\r\n")
 }
 
-// TestManyClientsCrowdARoute has more wait for a peer than may wait for a client, which many clients that
-// send a little each bring about, or a few whose messages name many queue groups.
-func TestManyClientsCrowdARoute(t *testing.T) {
+// TestRouteBacklogMayExceedMaxPending checks that the client limit does not apply to routes. Many publishers
+// together can exceed it, as can messages that name many queue groups.
+func TestRouteBacklogMayExceedMaxPending(t *testing.T) {
 	const clients, size = 16, 512 << 10
 	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil)
 	reload(t, n, func(o *Options) { o.MaxPending = 2 << 20; o.MaxPayload = 1 << 20 })
@@ -121,7 +121,7 @@ func TestManyClientsCrowdARoute(t *testing.T) {
 	}
 }
 
-// A peer has a deadline of its own.
+// TestRouteWriteDeadline checks that routes use the cluster's write deadline.
 func TestRouteWriteDeadline(t *testing.T) {
 	n := startPeer(t, "n", ClusterOptions{Name: "C", WriteDeadline: 50 * time.Millisecond}, nil)
 	joinRoute(t, n, "X").Send("RS+ $G s\r\n")
@@ -143,21 +143,21 @@ func testPendingBudget(t *testing.T, sid int) {
 		dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("SUB s %d\r\n", 10+i*sid)).Sync()
 	}
 	p := dial(t, n, wiretest.ConnectQuiet)
-	var most int64
+	var peak int64
 	publishUntil(t, p, "s", 512<<10, func() bool {
 		s := n.Stats()
-		most = max(most, s.PendingBytes)
+		peak = max(peak, s.PendingBytes)
 		return s.SlowConsumers == consumers
 	})
-	// Memory that is being written when its connection is cut is free only after that.
-	if most > budget+consumers*(1<<20) {
-		t.Errorf("%d bytes were waiting, the budget is %d", most, budget)
+	// A buffer that is being written is freed only after its connection is closed.
+	if peak > budget+consumers*(1<<20) {
+		t.Errorf("%d bytes were waiting, the budget is %d", peak, budget)
 	}
-	wiretest.Eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
+	wiretest.Eventually(t, "no bytes are pending", func() bool { return n.Stats().PendingBytes == 0 })
 }
 
-// TestPendingBudgetOfAccounts has many clients of one account fill the budget. None of another one is closed,
-// although more waits for it than for each of them.
+// TestPendingBudgetOfAccounts fills the budget with many clients of one account. The client of another
+// account stays connected, although it has the largest single backlog.
 func TestPendingBudgetOfAccounts(t *testing.T) {
 	const crowd, size, each = 8, 128 << 10, 16
 	n := startNode(t, Options{
@@ -198,8 +198,8 @@ func TestPendingBudgetOfAccounts(t *testing.T) {
 	}
 }
 
-// TestMessageLargerThanPendingBudget publishes one message to many who do not read. It may be held
-// while it is given to them, but not once for each.
+// TestMessageLargerThanPendingBudget publishes one huge message to many subscribers that do not read. The
+// node may buffer it during delivery, but not once per subscriber.
 func TestMessageLargerThanPendingBudget(t *testing.T) {
 	const consumers, budget, size = 10, 1 << 20, 16 << 20
 	for _, differ := range []int{0, 1} {
@@ -210,31 +210,31 @@ func TestMessageLargerThanPendingBudget(t *testing.T) {
 			}
 			p := dial(t, n, wiretest.ConnectQuiet)
 			p.Send(fmt.Sprintf("PUB s %d\r\n%s\r\n", size, strings.Repeat("x", size)))
-			var most int64
-			wiretest.Eventually(t, "all are cut", func() bool {
+			var peak int64
+			wiretest.Eventually(t, "all consumers are closed", func() bool {
 				s := n.Stats()
-				most = max(most, s.PendingBytes)
+				peak = max(peak, s.PendingBytes)
 				return s.SlowConsumers == consumers
 			})
 			p.Sync()
-			if most > budget+2*size {
-				t.Errorf("%d bytes were waiting", most)
+			if peak > budget+2*size {
+				t.Errorf("%d bytes were waiting", peak)
 			}
-			wiretest.Eventually(t, "nothing waits", func() bool { return n.Stats().PendingBytes == 0 })
+			wiretest.Eventually(t, "no bytes are pending", func() bool { return n.Stats().PendingBytes == 0 })
 		})
 	}
 }
 
-// TestFullSocketsGetTheirOwnIDs has receivers of one stream, but with IDs of their own, begin to read
-// when their sockets have long been full.
-func TestFullSocketsGetTheirOwnIDs(t *testing.T) {
+// TestBackloggedSubscribersKeepTheirIDs checks the subscription IDs in shared messages that were queued
+// behind full sockets.
+func TestBackloggedSubscribersKeepTheirIDs(t *testing.T) {
 	const receivers, messages, size = 5, 800, 16 << 10
-	t.Run("written by the reader", func(t *testing.T) { testFullSockets(t, usualFanOut, receivers, messages, size) })
-	t.Run("written by others", func(t *testing.T) { testFullSockets(t, 1, receivers, messages, size) })
+	t.Run("written by the reader", func(t *testing.T) { testFullSockets(t, defaultWideFanOut, receivers, messages, size) })
+	t.Run("written by other goroutines", func(t *testing.T) { testFullSockets(t, 1, receivers, messages, size) })
 }
 
-func testFullSockets(t *testing.T, usualFanOut, receivers, messages, size int) {
-	n := startTuned(t, Options{}, tuning{wideFanOut: usualFanOut})
+func testFullSockets(t *testing.T, wideFanOut, receivers, messages, size int) {
+	n := startTuned(t, Options{}, tuning{wideFanOut: wideFanOut})
 	var peers []*wiretest.Conn
 	for i := range receivers {
 		p := dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("SUB s %d\r\nSUB s.> %d\r\nSUB * %d\r\n", 1+i, 10+i, 20+i))
@@ -270,17 +270,17 @@ func testFullSockets(t *testing.T, usualFanOut, receivers, messages, size int) {
 	}
 }
 
-// TestFastProducerIsStalled publishes faster than consumers read, without ever losing one.
+// TestFastProducerIsStalled publishes faster than the consumers read. No consumer may be disconnected.
 func TestFastProducerIsStalled(t *testing.T) {
-	t.Run("for one", func(t *testing.T) { testFastProducer(t, Options{MaxPending: 4 << 20}, 1) })
-	t.Run("for the budget", func(t *testing.T) { testFastProducer(t, Options{PendingBudget: 8 << 20}, 1) })
-	t.Run("for the budget that several share", func(t *testing.T) { testFastProducer(t, Options{PendingBudget: 16 << 20}, 2) })
+	t.Run("connection limit", func(t *testing.T) { testFastProducer(t, Options{MaxPending: 4 << 20}, 1) })
+	t.Run("budget", func(t *testing.T) { testFastProducer(t, Options{PendingBudget: 8 << 20}, 1) })
+	t.Run("shared budget", func(t *testing.T) { testFastProducer(t, Options{PendingBudget: 16 << 20}, 2) })
 }
 
-// testFastProducer has a publisher for each consumer.
+// testFastProducer runs one publisher per consumer.
 func testFastProducer(t *testing.T, opts Options, consumers int) {
 	const messages, size = 400, 64 << 10
-	const rate = 30 << 20 // bytes a second that a consumer takes: less than is published, and more than when publishers are held up
+	const rate = 30 << 20 // bytes per second per consumer: slower than a free publisher, faster than a stalled one
 	n := startNode(t, opts)
 	done := make(chan error, consumers)
 	for i := range consumers {
@@ -298,7 +298,7 @@ func testFastProducer(t *testing.T, opts Options, consumers int) {
 					return
 				}
 				got += int64(k)
-				// Who has slept for too long on a busy machine makes up for it.
+				// Pace by the total, to catch up after a late wakeup.
 				time.Sleep(time.Duration(got)*time.Second/rate - time.Since(began))
 			}
 			done <- nil
@@ -321,7 +321,7 @@ func testFastProducer(t *testing.T, opts Options, consumers int) {
 	}
 }
 
-// TestFloodDoesNotStarveOthers measures nothing but that others are served while publishers flood.
+// TestFloodDoesNotStarveOthers checks that a client is served while publishers flood the node.
 func TestFloodDoesNotStarveOthers(t *testing.T) {
 	n := startNode(t, Options{})
 	stop := make(chan struct{})
@@ -357,8 +357,7 @@ func TestFloodDoesNotStarveOthers(t *testing.T) {
 	}
 }
 
-// TestDroppingSparesProtocolLines crowds a connection for which messages are dropped, and wants
-// its PING answered all the same.
+// TestDroppingSparesProtocolLines checks that a client gets its PONG while messages to it are being dropped.
 func TestDroppingSparesProtocolLines(t *testing.T) {
 	n := startNode(t, Options{MaxPending: 2 << 20, NoFastProducerStall: true})
 	slow := dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\nSUB own 2\r\n")
@@ -366,14 +365,12 @@ func TestDroppingSparesProtocolLines(t *testing.T) {
 	p := dial(t, n, wiretest.ConnectQuiet)
 	before := uint64(0)
 	publishUntil(t, p, "s", 64<<10, func() bool {
-		dropped := n.Stats().OutMsgs == before // the last one was not accepted
+		dropped := n.Stats().OutMsgs == before // the last message was not queued
 		before = n.Stats().OutMsgs
 		return before > 0 && dropped
 	})
 	slow.Send("PUB own 1\r\n!\r\nPING\r\n")
-	for line := ""; line != "PONG"; {
-		line = slow.Line()
-	}
+	readUntil(slow, "PONG")
 	if got := n.Stats().SlowConsumers; got != 0 {
 		t.Errorf("%d slow consumers were cut", got)
 	}
