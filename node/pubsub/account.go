@@ -1,53 +1,59 @@
 package pubsub
 
 import (
+	"cmp"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"unique"
 
+	"shoal/node/pubsub/accountconf"
+	"shoal/node/pubsub/counters"
+	"shoal/node/pubsub/interest"
+	"shoal/node/pubsub/replies"
 	"shoal/subjects"
 )
 
-// account is a space of subjects of its own. A client works in one; peers tell the interest of all.
+// account is a separate subject space. A client belongs to one account, and a peer has interest in any of
+// them.
 type account struct {
 	broker *Broker
 	name   string
+	handle unique.Handle[string] // name, for interest.Topic
 	index  *subjects.Index[*subscription]
-	// terms are what the configuration says of it. They never change, but are replaced by others.
-	terms   atomic.Pointer[terms]
-	replies replies
-	// configured says that clients may work in it. A peer may have accounts that this node has not.
+	// config is immutable. A reload replaces it.
+	config  atomic.Pointer[accountconf.Compiled]
+	replies replies.Table
+	// configured is set if clients may use the account. Other accounts are known only from peers or older
+	// options.
 	configured atomic.Bool
 
 	clients       atomic.Int64
 	slowConsumers atomic.Uint64
-	routed        routedTraffic
+	routed        counters.Shared
 }
 
-// mostAccounts is up to how many accounts peers can make the node remember some that are not configured.
-const mostAccounts = 1 << 14
+// maxAccounts is the number of accounts at which peers can no longer add unconfigured ones.
+const maxAccounts = 1 << 14
 
-// accounts are those of a node.
+// accounts is the table of a broker's accounts. It never shrinks.
 type accounts struct {
 	broker         *Broker
 	global, system *account
 
-	// changing is held for reading while a subscription of a client comes or goes, together with the look
-	// at what the client may do and what its account imports; and for writing while these change. So who
-	// holds it for writing finds every subscription either as it was, or not at all. Likewise a client becomes
-	// somebody together with the look at the options by which it does.
-	changing sync.RWMutex
+	unconfigured accountconf.Compiled // empty
 
 	mu     sync.Mutex // held while byName is replaced
 	byName atomic.Pointer[map[string]*account]
 }
 
-// init makes the accounts that are configured.
+// init creates the configured accounts.
 func (t *accounts) init(b *Broker, opts *Options) error {
 	t.broker = b
 	t.byName.Store(&map[string]*account{})
-	t.global, t.system = t.obtain(GlobalAccount), t.obtain(opts.SystemAccount)
-	compiled, err := t.compile(opts)
+	t.global, t.system = t.getOrCreate(GlobalAccount), t.getOrCreate(opts.SystemAccount)
+	compiled, err := accountconf.Compile(opts.Accounts, opts.SystemAccount, opts.ClusterName)
 	if err != nil {
 		return err
 	}
@@ -55,37 +61,12 @@ func (t *accounts) init(b *Broker, opts *Options) error {
 	return nil
 }
 
-// compile makes what the configuration says of accounts ready to be used. Nothing is changed yet.
-func (t *accounts) compile(opts *Options) (map[string]*terms, error) {
-	names := make([]string, len(opts.Accounts))
-	for i, o := range opts.Accounts {
-		names[i] = o.Name
-	}
-	t.add(names...)
-	compiled, err := compileAccounts(withSystemExports(opts.Accounts, opts.SystemAccount), opts.ClusterName, t.obtain)
-	if err != nil {
-		return nil, err
-	}
-	for _, a := range []*account{t.global, t.system} {
-		if compiled[a.name] == nil {
-			compiled[a.name] = new(terms)
-		}
-	}
-	for name, terms := range compiled {
-		terms.system = t.obtain(name).systemImports(t.system)
-	}
-	return compiled, nil
-}
-
-// configure has the accounts be as the configuration says.
-func (t *accounts) configure(compiled map[string]*terms) {
+// configure gives every account its new configuration, and creates the missing accounts.
+func (t *accounts) configure(compiled map[string]*accountconf.Compiled) {
+	t.add(slices.Collect(maps.Keys(compiled))...)
 	for name, a := range t.all() {
-		terms := compiled[name]
-		a.configured.Store(terms != nil)
-		if terms == nil {
-			terms = noTerms
-		}
-		a.terms.Store(terms)
+		a.configured.Store(compiled[name] != nil)
+		a.config.Store(cmp.Or(compiled[name], &t.unconfigured))
 	}
 }
 
@@ -98,11 +79,11 @@ func (t *accounts) has(name string) bool {
 // get returns the account of that name, or nil.
 func (t *accounts) get(name string) *account { return (*t.byName.Load())[name] }
 
-// all returns the accounts by their names, in a map that does not change.
+// all returns the accounts by name. The map is immutable.
 func (t *accounts) all() map[string]*account { return *t.byName.Load() }
 
-// obtain returns the account of that name, which it makes if need be.
-func (t *accounts) obtain(name string) *account {
+// getOrCreate returns the named account, and creates it if necessary.
+func (t *accounts) getOrCreate(name string) *account {
 	if a := t.get(name); a != nil {
 		return a
 	}
@@ -110,15 +91,15 @@ func (t *accounts) obtain(name string) *account {
 	return t.get(name)
 }
 
-// obtainForPeer returns the account of that name, which it makes if need be, or nil if there are too many.
-func (t *accounts) obtainForPeer(name string) *account {
-	if a := t.get(name); a != nil || len(t.all()) >= mostAccounts {
+// getOrCreateForPeer is like getOrCreate, but returns nil instead of exceeding maxAccounts.
+func (t *accounts) getOrCreateForPeer(name string) *account {
+	if a := t.get(name); a != nil || len(t.all()) >= maxAccounts {
 		return a
 	}
-	return t.obtain(name)
+	return t.getOrCreate(name)
 }
 
-// add makes those accounts that there are not.
+// add creates the named accounts that do not exist yet.
 func (t *accounts) add(names ...string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,47 +108,47 @@ func (t *accounts) add(names ...string) {
 		if grown[name] != nil {
 			continue
 		}
-		a := &account{broker: t.broker, name: name, index: subjects.NewIndex[*subscription]()}
-		a.terms.Store(noTerms)
-		a.replies.init(a)
+		a := &account{broker: t.broker, name: name, handle: unique.Make(name), index: subjects.NewIndex[*subscription]()}
+		a.config.Store(&t.unconfigured)
+		a.replies.Init(t.broker.Engine.Alarms, func(pattern string) { t.broker.interest.Add(a.topic(pattern, ""), 1) })
 		grown[name] = a
 	}
 	t.byName.Store(&grown)
 }
 
-// insert puts a subscription of a client into the account, and what it imports by it into others. The
-// caller holds changing.
-func (a *account) insert(s *subscription) {
-	a.put(s)
-	for _, shadow := range a.shadows(s) {
-		shadow.account.Load().put(shadow)
+// subscribe adds a client's subscription to the account, and its shadows to the exporting accounts. The
+// caller holds the reload lock.
+func (a *account) subscribe(s *subscription) {
+	a.add(s)
+	for _, shadow := range a.createShadows(s) {
+		shadow.account.Load().add(shadow)
 	}
 }
 
-func (a *account) put(s *subscription) {
+func (a *account) add(s *subscription) {
 	a.index.Insert(s.subject, s.queue, s)
 	if !s.private {
-		a.broker.interest.add(a, s.subject, s.queue)
+		a.broker.interest.Add(a.topic(s.subject, s.queue), 1)
 	}
 }
 
 func (a *account) remove(s *subscription) {
 	if !s.private {
-		a.broker.interest.remove(a, s.subject, s.queue)
+		a.broker.interest.Add(a.topic(s.subject, s.queue), -1)
 	}
 	a.index.Remove(s.subject, s.queue, s)
 }
 
-// takeOut takes a subscription out of the accounts. The caller holds changing.
-func (s *subscription) takeOut() {
-	if s.conn.isRoute {
+// unindex removes a subscription and its shadows from all accounts. The caller holds the reload lock.
+func (s *subscription) unindex() {
+	if s.session.isRoute {
 		s.account.Load().index.Remove(s.subject, s.queue, s)
 		return
 	}
 	s.account.Load().remove(s)
-	if x := s.special.Load(); x != nil {
-		if x.former != nil {
-			x.former.remove(s)
+	if x := s.extras.Load(); x != nil {
+		if x.oldAccount != nil {
+			x.oldAccount.remove(s)
 		}
 		for _, shadow := range x.shadows {
 			shadow.account.Load().remove(shadow)
@@ -175,12 +156,12 @@ func (s *subscription) takeOut() {
 	}
 }
 
-// invalidate makes publishers look again that know what the subscription was like.
+// invalidate marks the cache entries that contain the subscription as stale.
 func (s *subscription) invalidate() {
 	s.account.Load().index.Invalidate(s.subject)
-	if x := s.special.Load(); x != nil {
-		if x.former != nil {
-			x.former.index.Invalidate(s.subject)
+	if x := s.extras.Load(); x != nil {
+		if x.oldAccount != nil {
+			x.oldAccount.index.Invalidate(s.subject)
 		}
 		for _, shadow := range x.shadows {
 			shadow.account.Load().index.Invalidate(shadow.subject)
@@ -188,7 +169,7 @@ func (s *subscription) invalidate() {
 	}
 }
 
-// len returns the number of subscriptions of clients and peers in all accounts, with shadows.
+// len returns the number of subscriptions of clients and peers in all accounts, including shadows.
 func (t *accounts) len() int {
 	n := 0
 	for _, a := range t.all() {
@@ -197,8 +178,6 @@ func (t *accounts) len() int {
 	return n
 }
 
-// BlockReload keeps [Broker.Reload] from running until UnblockReload. Calls must not nest.
-func (b *Broker) BlockReload() { b.accounts.changing.RLock() }
-
-// UnblockReload ends [Broker.BlockReload].
-func (b *Broker) UnblockReload() { b.accounts.changing.RUnlock() }
+func (a *account) topic(subject, queue string) interest.Topic {
+	return interest.Topic{Account: a.handle, Subject: subject, Queue: queue}
+}

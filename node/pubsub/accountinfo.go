@@ -8,21 +8,22 @@ import (
 // AccountInfo describes an account at one moment.
 type AccountInfo struct {
 	Name string
-	// System says that it is the account for traffic about the servers themselves.
+	// System is set for the system account.
 	System bool
-	// Connections is the number of its clients, Subscriptions that of theirs and of what peers tell.
+	// Connections counts the account's clients. Subscriptions counts their subscriptions and the interest of
+	// peers.
 	Connections, Subscriptions int
-	// InMsgs to OutBytes are what its clients, also those that left, have sent and received.
+	// InMsgs to OutBytes count the traffic of its clients, including closed ones.
 	InMsgs, InBytes, OutMsgs, OutBytes uint64
-	// RouteInMsgs to RouteOutBytes are its messages that came from peers and went to them.
+	// RouteInMsgs to RouteOutBytes count its traffic from and to peers.
 	RouteInMsgs, RouteInBytes, RouteOutMsgs, RouteOutBytes uint64
 	// SlowConsumers counts clients that were cut because they read too slowly.
 	SlowConsumers uint64
-	// Options are what is configured, nil if nothing is.
+	// Options is the account's configuration, or nil if it has none.
 	Options *AccountOptions
 }
 
-// Accounts describes the accounts that are configured, by name.
+// Accounts describes the configured accounts, sorted by name.
 func (b *Broker) Accounts() []AccountInfo {
 	configured := b.options().Accounts
 	list := slices.DeleteFunc(b.describeAccounts(), func(a AccountInfo) bool { return !b.accounts.has(a.Name) })
@@ -45,14 +46,14 @@ func (b *Broker) describeAccounts() []AccountInfo {
 			System:        a == b.accounts.system,
 			Connections:   int(a.clients.Load()),
 			Subscriptions: a.index.Len(),
-			InMsgs:        t.inMsgs,
-			InBytes:       t.inBytes,
-			OutMsgs:       t.outMsgs,
-			OutBytes:      t.outBytes,
-			RouteInMsgs:   a.routed.inMsgs.Load(),
-			RouteInBytes:  a.routed.inBytes.Load(),
-			RouteOutMsgs:  a.routed.outMsgs.Load(),
-			RouteOutBytes: a.routed.outBytes.Load(),
+			InMsgs:        t.InMsgs,
+			InBytes:       t.InBytes,
+			OutMsgs:       t.OutMsgs,
+			OutBytes:      t.OutBytes,
+			RouteInMsgs:   a.routed.InMsgs.Load(),
+			RouteInBytes:  a.routed.InBytes.Load(),
+			RouteOutMsgs:  a.routed.OutMsgs.Load(),
+			RouteOutBytes: a.routed.OutBytes.Load(),
 			SlowConsumers: a.slowConsumers.Load(),
 		}
 		list = append(list, info)

@@ -6,6 +6,9 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"shoal/node/pubsub/counters"
+	"shoal/node/pubsub/replies"
 )
 
 // AccountState describes an account as plain data, without its configuration.
@@ -23,7 +26,7 @@ type PendingReply struct {
 	// Subject is the reply subject in the service's account. To is the one in Account, which waits for it.
 	Subject, Account string
 	To               RawString
-	// Once says that there is one response. Otherwise each response moves Expires to Threshold after it.
+	// Once is set if there is only one response. Otherwise each response restarts the timeout Threshold.
 	Once      bool
 	Threshold time.Duration
 	Expires   time.Time
@@ -34,7 +37,11 @@ func (b *Broker) AccountStates() []AccountState {
 	var list []AccountState
 	for _, info := range b.describeAccounts() {
 		r := &b.accounts.get(info.Name).replies
-		list = append(list, AccountState{AccountInfo: info, ReplyPrefix: *r.prefix.Load(), Replies: r.pending()})
+		s := AccountState{AccountInfo: info, ReplyPrefix: r.Prefix()}
+		for _, v := range r.All() {
+			s.Replies = append(s.Replies, PendingReply{v.Subject, v.Account, RawString(v.To), v.Once, v.Threshold, v.Expires})
+		}
+		list = append(list, s)
 	}
 	return list
 }
@@ -49,7 +56,7 @@ func (b *Broker) RestoreAccounts(states []AccountState) error {
 		return err
 	}
 	for _, s := range states {
-		if a := b.accounts.get(s.Name); a != nil && a.replies.isUsed() {
+		if a := b.accounts.get(s.Name); a != nil && a.replies.IsUsed() {
 			return invalidState("account %q already uses another ReplyPrefix", s.Name)
 		}
 		for _, r := range s.Replies {
@@ -65,18 +72,19 @@ func (b *Broker) RestoreAccounts(states []AccountState) error {
 	for _, s := range states {
 		b.accounts.get(s.Name).restore(&s)
 	}
-	b.interest.announce(b.Engine)
+	b.interest.Announce()
 	return nil
 }
 
 func (a *account) restore(s *AccountState) {
-	routed := traffic{inMsgs: s.RouteInMsgs, inBytes: s.RouteInBytes, outMsgs: s.RouteOutMsgs, outBytes: s.RouteOutBytes}
-	a.broker.sessions.addTraffic(a, traffic{inMsgs: s.InMsgs, inBytes: s.InBytes, outMsgs: s.OutMsgs, outBytes: s.OutBytes}, routed)
-	a.count(&routed)
+	routed := counters.Traffic{InMsgs: s.RouteInMsgs, InBytes: s.RouteInBytes, OutMsgs: s.RouteOutMsgs, OutBytes: s.RouteOutBytes}
+	a.broker.sessions.addTraffic(a, counters.Traffic{InMsgs: s.InMsgs, InBytes: s.InBytes, OutMsgs: s.OutMsgs, OutBytes: s.OutBytes}, routed)
+	a.routed.Take(&routed)
 	a.slowConsumers.Add(s.SlowConsumers)
-	a.replies.prefix.Store(new(s.ReplyPrefix))
+	var all []replies.Reply
 	for _, r := range s.Replies {
-		a.replies.add(r.Subject, &owed{to: a.broker.accounts.get(r.Account), subject: string(r.To), once: r.Once, threshold: r.Threshold, until: r.Expires}, time.Now())
+		all = append(all, replies.Reply{Subject: r.Subject, Account: r.Account, To: string(r.To), Once: r.Once, Threshold: r.Threshold, Expires: r.Expires})
 	}
+	a.replies.Restore(s.ReplyPrefix, all)
 	a.index.Invalidate(">") // readers cache whether a subject has the reply prefix
 }

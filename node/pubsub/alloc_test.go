@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// devNull is a connection that takes everything at once.
+// devNull is a connection whose writes never block.
 type devNull struct{ *os.File }
 
 func newDevNull(t testing.TB) devNull {
@@ -23,8 +23,8 @@ func newDevNull(t testing.TB) devNull {
 func (devNull) LocalAddr() net.Addr  { return &net.TCPAddr{} }
 func (devNull) RemoteAddr() net.Addr { return &net.TCPAddr{} }
 
-// fanOut returns a client that publishes, and the function that carries out a read of it: messages
-// of the given size to that many receivers.
+// FanOut returns a function that executes one read of a publisher: messages of the given size, each for all
+// receivers.
 func fanOut(t testing.TB, receivers, size, messages int, sameSID bool) (run func()) {
 	b := newBroker(t, Options{})
 	null := newDevNull(t)
@@ -34,7 +34,7 @@ func fanOut(t testing.TB, receivers, size, messages int, sameSID bool) (run func
 		if !sameSID {
 			sid = fmt.Sprint(1000 + i)
 		}
-		s := &subscription{conn: &c.Session, subject: "subject.of.test", sid: sid}
+		s := &subscription{session: &c.Session, subject: "subject.of.test", sid: sid}
 		c.subs.add(s)
 		b.accounts.global.index.Insert(s.subject, "", s)
 	}
@@ -42,18 +42,18 @@ func fanOut(t testing.TB, receivers, size, messages int, sameSID bool) (run func
 	publisher.verbose, publisher.pedantic = false, false
 	batch := []byte(strings.Repeat(fmt.Sprintf("PUB subject.of.test %d\r\n%s\r\n", size, strings.Repeat("x", size)), messages))
 	return func() {
-		w := publisher.resume()
+		p := publisher.resume()
 		for b := batch; len(b) > 0; {
-			k, err := w.parser.Next(b)
+			k, err := p.parser.Next(b)
 			if err != nil || k == 0 {
 				t.Fatalf("parse: %d, %v", k, err)
 			}
-			if err := publisher.handle(w, &w.parser.Op); err != nil {
+			if err := publisher.handle(p, &p.parser.Op); err != nil {
 				t.Fatal(err)
 			}
 			b = b[k:]
 		}
-		publisher.finish(w)
+		publisher.finish(p)
 	}
 }
 

@@ -2,78 +2,85 @@ package pubsub
 
 import "shoal/node/transport"
 
-// Limits of what one batch renders before it is flushed in between: in the buffer of one set of
-// receivers, in all together, as copies for receivers that are in several sets, as what may have to
-// be copied because receivers do not share it, and as holes. The first keeps a write efficient, the
-// others memory bounded and a publisher's own PONG in time.
+// A batch is flushed early when it reaches one of these limits. maxBuffer keeps writes efficient. The others
+// bound memory and the delay of the publisher's own PONG.
 const (
-	maxStream  = 256 << 10
-	maxBatch   = 16 << 20
-	maxCopies  = 4 << 20
-	maxPrivate = 32 << 20
-	maxHoles   = 8 << 10
+	maxBuffer       = 256 << 10 // bytes in the buffer of one set
+	maxBatch        = 16 << 20  // bytes in all buffers
+	maxCopies       = 4 << 20   // bytes copied at once for receivers in several sets
+	maxPatchedBytes = 32 << 20  // bytes that receivers cannot share if they are queued
+	maxPatches      = 8 << 10
 )
 
-// receiver is one connection as a reader sees it. Receivers, and the sets that they form, belong to
-// one reader, so that a batch can mark them without a lock.
+// receiver is one reader's view of a session. Receivers and their sets belong to that reader, so a batch can
+// mark them without a lock.
 type receiver struct {
-	conn  *Session
-	alone receiverSet // the set of just this one
-	// batch is the number of the batch that last touched the receiver. The rest is about that one.
-	batch uint64
-	set   *receiverSet      // the first set with messages for it
-	at    int               // its place in that set
-	own   *transport.Buffer // its bytes, if it is in several sets with messages
-	era   uint32            // from conn.visitors
-	// Scratch of cache.resolve: how many subscriptions came up in a round, and the place in a set.
+	session   *Session
+	singleton receiverSet // the set that contains only this receiver
+	// batch is the number of the last batch that touched the receiver. The next fields refer to that batch.
+	batch  uint64
+	set    *receiverSet      // the first set with messages for it
+	index  int               // its index in that set
+	buffer *transport.Buffer // its separate buffer, if several of its sets have messages
+	epoch  uint32            // returned by session.senders.enter
+	// cache.resolve uses these for the number of subscriptions seen in a round, and for the index in a set.
 	round uint64
 	nth   int32
 	slot  int
 }
 
 func newReceiver(c *Session) *receiver {
-	r := &receiver{conn: c}
-	r.alone.receivers = []*receiver{r}
+	r := &receiver{session: c}
+	r.singleton.receivers = []*receiver{r}
 	return r
 }
 
-// receiverSet is a set of receivers that get the same bytes, but for subscription IDs.
+// receiverSet is a set of receivers that get the same bytes, except for subscription IDs.
 type receiverSet struct {
-	receivers           []*receiver
-	batch               uint64 // number of the batch that last touched the set
-	stream              transport.Buffer
-	firstHole, lastHole int // in batch.holes, as indexes from 1 on
-	// apart are the places of the receivers that also get messages as members of other sets in this
-	// batch. So that all their messages stay in order, they have streams of their own.
-	apart []int
+	receivers             []*receiver
+	batch                 uint64 // number of the batch that last touched the set
+	buffer                transport.Buffer
+	firstPatch, lastPatch int // indexes into batch.patches, counted from 1
+	// separate lists the indexes of receivers that also get messages through other sets in this batch. They
+	// have separate buffers, which keep their messages in order.
+	separate []int
 }
 
-// batch renders the messages of one read into the streams of the receivers.
+// batch renders the messages of one read into the buffers of their receivers.
 type batch struct {
-	pool *transport.Engine
-	self *receiver // the reader's own connection
+	engine *transport.Engine
+	self   *receiver // the reader's own connection
 
-	n        uint64 // number of this batch, so that marks of earlier ones do not count
-	sets     []*receiverSet
-	touched  int // receivers in sets
-	holes    []hole
-	owns     []*receiver
-	groups   []*group        // with messages that are not yet counted at their subscriptions
-	ended    []*subscription // which reached their limit
-	rendered int             // bytes in all streams
-	private  int             // bytes with holes, times their receivers
-	full     bool            // it is time to flush
-	routed   int             // bytes for peers
-	gaveUp   bool            // the reader's own client has given up subscriptions
-	changed  bool            // the interest that peers have to know has changed
-	spare    []*transport.Buffer
-	sender   transport.Sender
+	n               uint64 // the number of this batch, which makes the marks of earlier ones invalid
+	sets            []*receiverSet
+	touched         int // the number of receivers in sets
+	patches         []sidPatch
+	separated       []*receiver
+	groups          []*group        // groups whose messages are not yet counted in their subscriptions
+	ended           []*subscription // subscriptions that have reached their limit
+	rendered        int             // bytes in all buffers
+	patchedBytes    int             // bytes of patched messages, times their receivers
+	full            bool            // a limit is reached, so the batch must be flushed
+	routed          int             // bytes for peers
+	unsubscribed    bool            // the reader's own client has unsubscribed
+	interestChanged bool            // there is interest to announce to peers
+	spare           []*transport.Buffer
+	sender          transport.Sender
 }
 
 func (b *batch) init(c *Session) {
-	b.pool = c.broker.Engine
+	b.engine = c.broker.Engine
 	b.self, b.sender.From = newReceiver(c), &c.Conn
 	b.n = max(b.n, 1)
+}
+
+// touchAll touches the sets of groups that are new in this batch.
+func (b *batch) touchAll(groups []*group) {
+	for _, g := range groups {
+		if g.set.batch != b.n {
+			b.touch(g.set)
+		}
+	}
 }
 
 // touch marks the receivers of a set that gets its first message in this batch.
@@ -85,30 +92,30 @@ func (b *batch) touch(set *receiverSet) {
 	for i, r := range set.receivers {
 		if r.batch != b.n {
 			r.batch = b.n
-			r.set, r.at = set, i
-			r.own = nil
+			r.set, r.index = set, i
+			r.buffer = nil
 			if r != b.self {
-				r.era = r.conn.visitors.enter()
+				r.epoch = r.session.senders.enter()
 			}
 			continue
 		}
-		if r.own == nil {
-			if copied += len(r.set.stream.Data); copied > maxCopies {
+		if r.buffer == nil {
+			if copied += len(r.set.buffer.Data); copied > maxCopies {
 				b.flushPart() // afterwards there is nothing to copy
 			}
-			b.part(r)
+			b.separate(r)
 		}
-		set.apart = append(set.apart, i)
+		set.separate = append(set.separate, i)
 	}
 }
 
-// part gives a receiver a stream of its own.
-func (b *batch) part(r *receiver) {
-	r.own = b.newStream()
-	r.own.CopyFrom(b.pool, b.fill(r.set, r.at))
-	b.rendered += len(r.own.Data)
-	r.set.apart = append(r.set.apart, r.at)
-	b.owns = append(b.owns, r)
+// separate gives a receiver a separate buffer.
+func (b *batch) separate(r *receiver) {
+	r.buffer = b.newBuffer()
+	r.buffer.CopyFrom(b.engine, b.patch(r.set, r.index))
+	b.rendered += len(r.buffer.Data)
+	r.set.separate = append(r.set.separate, r.index)
+	b.separated = append(b.separated, r)
 }
 
 // add renders a message for the subscriptions of g.
@@ -122,42 +129,42 @@ func (b *batch) add(g *group, prefix, tail []byte, size int) {
 		b.groups = append(b.groups, g)
 	}
 	g.rendered++
-	if n*len(set.apart) > maxCopies {
-		b.addAlone(g, prefix, tail, size)
+	if n*len(set.separate) > maxCopies {
+		b.sendNow(g, prefix, tail, size)
 		return
 	}
-	set.stream.AddMessage(b.pool, prefix, tail, size)
+	set.buffer.AddMessage(b.engine, prefix, tail, size)
 	if len(g.sids) > 0 {
-		b.dig(g, len(tail))
-		b.private += n * len(set.receivers)
-		b.full = b.full || b.private >= maxPrivate || len(b.holes) >= maxHoles
+		b.addPatch(g, len(tail))
+		b.patchedBytes += n * len(set.receivers)
+		b.full = b.full || b.patchedBytes >= maxPatchedBytes || len(b.patches) >= maxPatches
 	}
-	for _, i := range set.apart {
-		own := set.receivers[i].own
+	for _, i := range set.separate {
+		own := set.receivers[i].buffer
 		b.addFor(own, g, i, prefix, tail, size)
-		b.full = b.full || len(own.Data) >= maxStream
+		b.full = b.full || len(own.Data) >= maxBuffer
 	}
-	b.rendered += n * (1 + len(set.apart))
-	if len(set.stream.Data) >= maxStream || b.rendered >= maxBatch {
+	b.rendered += n * (1 + len(set.separate))
+	if len(set.buffer.Data) >= maxBuffer || b.rendered >= maxBatch {
 		b.full = true
 	}
 }
 
-// reply appends a line to what the reader's own connection gets.
+// reply appends a line to the output for the reader's own connection.
 func (b *batch) reply(line []byte) {
-	set := &b.self.alone
+	set := &b.self.singleton
 	if set.batch != b.n {
 		b.touch(set)
 	}
-	set.stream.AddLine(b.pool, line)
-	for range set.apart { // just the one
-		b.self.own.AddLine(b.pool, line)
+	set.buffer.AddLine(b.engine, line)
+	for range set.separate { // at most once
+		b.self.buffer.AddLine(b.engine, line)
 	}
 	b.rendered += len(line)
-	b.full = b.full || len(set.stream.Data) >= maxStream
+	b.full = b.full || len(set.buffer.Data) >= maxBuffer
 }
 
-func (b *batch) newStream() *transport.Buffer {
+func (b *batch) newBuffer() *transport.Buffer {
 	if n := len(b.spare); n > 0 {
 		s := b.spare[n-1]
 		b.spare = b.spare[:n-1]

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"shoal/node/auth"
+	"shoal/node/pubsub/interest"
 	"shoal/node/transport"
 	"shoal/throttle"
 )
@@ -25,19 +26,20 @@ type Broker struct {
 	draining   atomic.Bool
 	system     System // nil if there is none
 
-	accounts accounts
-	interest interest
-	sessions sessions
-	restored atomic.Bool // RestoreAccounts has succeeded
+	reloadLock reloadLock
+	accounts   accounts
+	interest   interest.Table
+	sessions   sessions
+	restored   atomic.Bool // RestoreAccounts has succeeded
 
-	works      sync.Pool // of *publisher
+	publishers sync.Pool // of *publisher
 	seed       maphash.Seed
 	cacheBytes atomic.Int64 // the size of all caches
 	cached     atomic.Int64 // the subjects in all caches
 
 	log                                     *slog.Logger
 	warnings, panicLogs                     throttle.Rate
-	slowConsumers, staleConnections, panics mishaps
+	slowConsumers, staleConnections, panics eventCounter
 }
 
 // System is the service of the system account. Readers call its methods, so they must not wait.
@@ -62,7 +64,9 @@ func New(o Options) (*Broker, error) {
 	if err := b.accounts.init(b, &o); err != nil {
 		return nil, err
 	}
-	b.interest.enabled = o.Clustered
+	if o.Clustered {
+		b.interest.Engine = b.Engine
+	}
 	b.setOptions(&o)
 	return b, nil
 }
@@ -89,21 +93,21 @@ func (b *Broker) SetSystem(s System) { b.system = s }
 func (b *Broker) HasAccount(name string) bool { return b.accounts.has(name) }
 
 // WithdrawQueues withdraws the interest of queue groups that have members on other servers.
-func (b *Broker) WithdrawQueues() { b.interest.withdrawQueues(b.Engine, b.hasMembersElsewhere) }
+func (b *Broker) WithdrawQueues() { b.interest.WithdrawQueues(b.hasMembersElsewhere) }
 
 // SetDraining steers the messages of queue groups away from this broker's clients, or back to them. While it
 // drains, the broker follows the members on other servers as they come and go.
 func (b *Broker) SetDraining(on bool) {
 	b.draining.Store(on)
-	b.interest.withdrawQueues(b.Engine, b.isWithdrawn)
+	b.interest.WithdrawQueues(b.isWithdrawn)
 	for _, c := range b.sessions.allClients() {
 		if on || c.Ending() == nil {
-			c.avoid.set(PenaltyLeaving, on)
+			c.penalties.set(PenaltyLeaving, on)
 		}
 	}
 }
 
 // isWithdrawn reports whether peers should send the messages of a queue group elsewhere.
-func (b *Broker) isWithdrawn(key topicKey) bool {
+func (b *Broker) isWithdrawn(key interest.Topic) bool {
 	return b.draining.Load() && b.hasMembersElsewhere(key)
 }

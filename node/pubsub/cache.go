@@ -5,10 +5,11 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 
+	"shoal/node/pubsub/counters"
 	"shoal/subjects"
 )
 
-// Rough sizes of what a cache remembers, without the slices in it.
+// Estimated sizes of the objects in a cache, without their slices.
 const (
 	entryBytes    = 128
 	groupBytes    = 192
@@ -16,116 +17,118 @@ const (
 	receiverBytes = 320
 )
 
-// Sizes of the table of subjects seen once. It is small for a client that publishes to a few
-// subjects, and grows for one that publishes to many; but not without end: tens of thousands of
-// entries do not fit the processor's caches, and the index answers as fast as they do.
+// Sizes of the table of subjects seen once. It grows with the number of subjects that a client publishes to.
+// It is bounded because tens of thousands of entries do not fit the CPU's caches, and then the index is just
+// as fast.
 const (
 	minSeen = 64
 	maxSeen = 1024
 )
 
-// few is the number of subscriptions whose groups are found without a map.
-const few = 8
+// maxLinearSearch is the largest number of subscriptions or queue groups that are searched without a map.
+const maxLinearSearch = 8
 
-// entry says who receives the messages to one subject.
+// entry lists the receivers of one subject.
 type entry struct {
-	subject string
-	stamp   subjects.Stamp
-	groups  []*group
-	queues  []queueGroup   // of each, one member receives
-	places  map[string]int // in queues, by name; nil while nobody has asked, see queue
-	// peers are those who have interest, if queue groups have members at some of them: what a peer
-	// is sent then depends on which members are chosen. Otherwise they are among the groups.
+	subject    string
+	stamp      subjects.Stamp
+	groups     []*group
+	queues     []queueGroup   // one member of each gets the message
+	queueIndex map[string]int // indexes into queues by name; built on demand
+	// peers lists the interested peers if a queue group has remote members, because a peer's line then
+	// depends on the chosen members. Otherwise the peers are in groups.
 	peers []*group
-	// denied says that the client may not publish to the subject.
-	denied bool
-	used   bool    // since the last sweep
-	detour *detour // nil for most
-	bytes  int64   // as it was counted, see size
+	// denied is set if the client may not publish to the subject.
+	denied     bool
+	used       bool        // looked up since the last sweep
+	forwarding *forwarding // usually nil
+	bytes      int64       // the size that is counted in cache.bytes
 }
 
-// place is what the entries of a page are for: messages in an account, and whether they go on to peers
-// although a peer has sent them.
-type place struct {
+// pageKey selects a page by account. toPeers is set for messages that go on to peers although they came from
+// a peer.
+type pageKey struct {
 	account *account
-	onward  bool
+	toPeers bool
 }
 
-// page is the entries of one place.
+// page holds the entries for one pageKey.
 type page struct {
 	entries map[string]*entry
-	last    *entry // the one found last
+	last    *entry // the most recent hit
 }
 
-// cache remembers for one reader who receives what. A subject is admitted when it is seen for the
-// second time, so that one-shot inboxes leave nothing behind.
+// cache maps subjects to receivers for one reader. A subject is admitted when it is seen for the second time,
+// so one-shot inboxes leave nothing behind.
 type cache struct {
 	self  *Session
 	batch *batch
-	total *atomic.Int64 // bytes of all caches of the node
+	total *atomic.Int64 // the size of all caches of the broker
 
-	place // the current one
-	index *subjects.Index[*subscription]
+	pageKey // selects the current page
+	index   *subjects.Index[*subscription]
 	page
-	routed    traffic // with peers in the current account, not yet added to it
-	others    map[place]page
+	routed    counters.Traffic // traffic with peers that is not yet added to the current account
+	pages     map[pageKey]page
 	receivers map[*Session]*receiver
-	sets      map[uint64][]*receiverSet // of several receivers, by hash of the set
+	sets      map[uint64][]*receiverSet // sets of several receivers, by hash
 	bytes     int64
 	admitted  int // entries in all pages
-	sweepAt   int // how many of them are too many without a look at which are used
+	sweepAt   int // the number of entries that triggers the next sweep
 
-	left     uint64 // how many clients had left when worn looked at the receivers
-	newSets  int    // sets made since the cache was empty
-	liveSets int    // groups of the entries, each of which may have a set
+	numClosed uint64 // sessions.numClosed at the last check for closed receivers
+	newSets   int    // sets created since the last reset
+	liveSets  int    // groups in the entries, an upper bound for the sets in use
 
 	seed     maphash.Seed
 	seen     []uint32 // hashes of subjects that were not admitted
-	missed   int      // how many were looked up since seen has this size
-	round    uint64   // number of calls of resolve
-	resolved uint64   // those that are not in the tally
+	missed   int      // misses since seen last grew
+	round    uint64   // counts the calls of resolve
+	resolved uint64   // calls of resolve that are not yet in the statistics
 
-	// once is the entry of a subject that is not admitted. Its memory is used again after the
-	// batch, or for the next such entry if there was nobody to receive it.
-	once     entry
-	slab     []group
-	slabUsed int
-	prefixes []byte
-	spare    []*receiverSet // memory for sets that are being formed
+	// transient is the entry for a subject that is not admitted. The next miss reuses it. Its groups live in
+	// slab and prefixes until the batch ends.
+	transient entry
+	slab      []group
+	slabUsed  int
+	prefixes  []byte
+	spare     []*receiverSet // reusable sets
 
 	result subjects.Result[*subscription]
 	byKey  map[groupKey]*group
-	remote []*subscription // of peers, while an entry is filled
+	remote []*subscription // subscriptions of peers, collected by resolve
 }
 
 func (c *cache) init(self *Session, b *batch) {
 	c.self, c.batch = self, b
 	c.total, c.seed = &self.broker.cacheBytes, self.broker.seed
-	c.account = self.home.Load()
+	c.account = self.account.Load()
 	c.index = c.account.index
 }
 
-// enter has the following lookups be about messages that the connection sends in an account.
-func (c *cache) enter(a *account) { c.move(place{account: a}) }
+// useAccount selects the account for the following lookups.
+func (c *cache) useAccount(a *account) { c.usePage(pageKey{account: a}) }
 
-// answer has the following lookups be about responses that come into an account from another one. No peer
-// has seen them there, even if a peer has sent them.
-func (c *cache) answer(a *account) { c.move(place{account: a, onward: c.self.isRoute}) }
-
-func (c *cache) move(to place) {
-	if c.place == to {
-		return
-	}
-	c.account.count(&c.routed)
-	if c.others == nil {
-		c.others = make(map[place]page)
-	}
-	c.others[c.place] = c.page
-	c.place, c.index, c.page = to, to.account.index, c.others[to]
+// useAccountForResponse is like useAccount, for a response from another account. The response goes to peers
+// even if a peer sent it, because no peer has seen it in this account.
+func (c *cache) useAccountForResponse(a *account) {
+	c.usePage(pageKey{account: a, toPeers: c.self.isRoute})
 }
 
-// lookup returns who receives messages to subject. The entry is valid until the next call, or
-// longer if it was admitted.
+func (c *cache) usePage(to pageKey) {
+	if c.pageKey == to {
+		return
+	}
+	c.account.routed.Take(&c.routed)
+	if c.pages == nil {
+		c.pages = make(map[pageKey]page)
+	}
+	c.pages[c.pageKey] = c.page
+	c.pageKey, c.index, c.page = to, to.account.index, c.pages[to]
+}
+
+// lookup returns the receivers of subject. Unless the entry is admitted, it is valid only until the next
+// call.
 func (c *cache) lookup(subject []byte) *entry {
 	e := c.last
 	if e == nil || e.subject != string(subject) {
@@ -148,13 +151,13 @@ func (c *cache) miss(subject []byte) *entry {
 	c.growSeen()
 	seen := &c.seen[int(hash/2)%len(c.seen)]
 	if *seen != hash {
-		// Now and then the one that is there stays, or subjects that share a place and come in turn
-		// would push each other out for ever.
+		// Sometimes keep the old hash. Otherwise two alternating subjects with the same slot would evict each
+		// other forever.
 		if *seen == 0 || rand.Uint32()%8 > 0 {
 			*seen = hash
 		}
-		c.resolve(&c.once, subject, false)
-		return &c.once
+		c.resolve(&c.transient, subject, false)
+		return &c.transient
 	}
 	*seen = 0
 	e := &entry{subject: string(subject)}
@@ -170,8 +173,7 @@ func (c *cache) miss(subject []byte) *entry {
 	return e
 }
 
-// growSeen makes the table of subjects seen once larger if so many are seen that they push each
-// other out before they can be seen twice.
+// growSeen enlarges the table of subjects seen once when they evict each other before their second use.
 func (c *cache) growSeen() {
 	switch c.missed++; {
 	case len(c.seen) == 0:
@@ -183,14 +185,14 @@ func (c *cache) growSeen() {
 	}
 }
 
-// resolve fills e with what the index says now.
+// resolve fills e from the index.
 func (c *cache) resolve(e *entry, subject []byte, admitted bool) {
 	e.stamp = c.index.Stamp(subject)
-	e.denied = c.denied(subject)
-	e.detour = c.detourOf(subject)
+	e.denied = c.isDenied(subject)
+	e.forwarding = c.forwardingOf(subject)
 	c.index.Match(subject, &c.result)
 	e.groups, e.queues, e.peers = e.groups[:0], e.queues[:0], e.peers[:0]
-	e.places = nil
+	e.queueIndex = nil
 	if admitted {
 		e.groups, e.queues, e.peers = nil, nil, nil
 	}
@@ -199,19 +201,19 @@ func (c *cache) resolve(e *entry, subject []byte, admitted bool) {
 	c.resolved++
 	plain := c.result.Plain
 	for _, s := range plain {
-		if c.excluded(s, subject) {
+		if c.isExcluded(s, subject) {
 			continue
 		}
-		if s.conn.isRoute {
+		if s.session.isRoute {
 			c.remote = append(c.remote, s)
 			continue
 		}
-		s, shown, ok := c.shown(s, subject)
+		s, localSubject, ok := c.target(s, subject)
 		if !ok {
 			continue
 		}
-		r := c.receiver(s.conn)
-		key, limited := c.keyOf(r, s, shown), s.limit.Load() > 0
+		r := c.receiver(s.session)
+		key, limited := c.nextKey(r, s, localSubject), s.limit.Load() > 0
 		if !limited {
 			if g := c.find(e, key, len(plain)); g != nil {
 				c.join(g, r, s)
@@ -220,7 +222,7 @@ func (c *cache) resolve(e *entry, subject []byte, admitted bool) {
 		}
 		g := c.clientGroup(subject, r, s, key, limited, admitted)
 		e.groups = append(e.groups, g)
-		if len(plain) > few && !limited {
+		if len(plain) > maxLinearSearch && !limited {
 			if c.byKey == nil {
 				c.byKey = make(map[groupKey]*group)
 			}
@@ -254,29 +256,29 @@ func (e *entry) size() int64 {
 		size += len(q.members) * (groupBytes + len(q.members[0].prefix))
 	}
 	for _, g := range e.peers {
-		size += groupBytes + cap(g.prefix) + cap(g.bare)
+		size += groupBytes + cap(g.prefix) + cap(g.barePrefix)
 	}
 	return int64(size)
 }
 
-// excluded reports whether s does not receive what comes from the reader's own connection. A message
-// travels from one server to another but once, so what comes from a peer goes to clients only, unless it
-// has come into another account here. Peers do not get what the permissions of routes keep from them.
-func (c *cache) excluded(s *subscription, subject []byte) bool {
-	if s.conn.isRoute {
-		return c.self.isRoute && !c.onward || s.keeps(subject)
+// isExcluded reports whether s must not get a message from the reader's connection. A message crosses only
+// one route, so a peer's message goes only to clients unless it has changed accounts here. Route permissions
+// and the echo option also apply.
+func (c *cache) isExcluded(s *subscription, subject []byte) bool {
+	if s.session.isRoute {
+		return c.self.isRoute && !c.toPeers || s.isFiltered(subject)
 	}
-	return s.conn == c.self && c.self.noEcho
+	return s.session == c.self && c.self.noEcho
 }
 
-// shown returns the subscription that a message found by s is delivered to, and the subject that it has
-// there if that is another. It reports whether the message is delivered at all.
-func (c *cache) shown(s *subscription, subject []byte) (to *subscription, as string, ok bool) {
-	x := s.special.Load()
+// target returns the subscription that gets a message matched by s, which may be a shadow. If an import
+// changes the subject, as is the new one. ok is false if the message is not delivered.
+func (c *cache) target(s *subscription, subject []byte) (to *subscription, as string, ok bool) {
+	x := s.extras.Load()
 	if x == nil {
 		return s, "", true
 	}
-	as, ok = x.shown(string(subject))
+	as, ok = x.deliveredSubject(string(subject))
 	if x.origin != nil {
 		s = x.origin
 	}
@@ -286,18 +288,18 @@ func (c *cache) shown(s *subscription, subject []byte) (to *subscription, as str
 	return s, as, ok
 }
 
-// denied reports whether the reader's client may not publish to a subject.
-func (c *cache) denied(subject []byte) bool {
-	if reservedSubject(subject) {
+// isDenied reports whether the reader's client may not publish to subject.
+func (c *cache) isDenied(subject []byte) bool {
+	if isReservedSubject(subject) {
 		return true
 	}
 	rules := c.self.rules.Load()
 	return rules != nil && !rules.MayPublish(string(subject))
 }
 
-// find returns the group of e with that key, if there is one. n is the number of subscriptions.
+// find returns the group of e with that key, or nil. n is the number of subscriptions.
 func (c *cache) find(e *entry, key groupKey, n int) *group {
-	if n > few {
+	if n > maxLinearSearch {
 		return c.byKey[key]
 	}
 	for _, g := range e.groups {
@@ -309,8 +311,8 @@ func (c *cache) find(e *entry, key groupKey, n int) *group {
 }
 
 func (c *cache) clientGroup(subject []byte, r *receiver, s *subscription, key groupKey, limited, admitted bool) *group {
-	if key.shown != "" {
-		subject = []byte(key.shown)
+	if key.localSubject != "" {
+		subject = []byte(key.localSubject)
 	}
 	g := c.newGroup(len("HMSG ")+len(subject)+len(" ")+len(s.sid)+len(" "), r, s, admitted)
 	g.prefix = append(g.prefix, "HMSG "...)
@@ -318,7 +320,7 @@ func (c *cache) clientGroup(subject []byte, r *receiver, s *subscription, key gr
 	g.prefix = append(g.prefix, ' ')
 	g.prefix = append(g.prefix, s.sid...)
 	g.prefix = append(g.prefix, ' ')
-	g.bare = g.prefix[1:]
+	g.barePrefix = g.prefix[1:]
 	g.groupKey, g.limited = key, limited
 	return g
 }
@@ -342,23 +344,23 @@ func (c *cache) newGroup(size int, r *receiver, s *subscription, admitted bool) 
 		c.prefixes = c.prefixes[:at+size]
 		*g = group{prefix: c.prefixes[at : at : at+size]}
 	}
-	g.set = &r.alone
+	g.set = &r.singleton
 	g.one[0] = s
 	g.subs = g.one[:]
 	return g
 }
 
-func (c *cache) receiver(of *Session) *receiver {
-	if of == c.self {
+func (c *cache) receiver(session *Session) *receiver {
+	if session == c.self {
 		return c.batch.self
 	}
-	r := c.receivers[of]
+	r := c.receivers[session]
 	if r == nil {
-		r = newReceiver(of)
+		r = newReceiver(session)
 		if c.receivers == nil {
 			c.receivers = make(map[*Session]*receiver)
 		}
-		c.receivers[of] = r
+		c.receivers[session] = r
 		c.grow(receiverBytes)
 	}
 	return r

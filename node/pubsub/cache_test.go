@@ -6,21 +6,21 @@ import (
 	"testing"
 )
 
-// subscribed returns a node with one subscription for each of so many subjects, and those subjects.
+// subscribed returns a broker with one subscription on each of n subjects, and the subjects.
 func subscribed(t testing.TB, n int) (*Broker, [][]byte) {
 	broker := newBroker(t, Options{})
 	null := newDevNull(t)
 	c := newClient(broker, null)
 	var subjects [][]byte
 	for i := range n {
-		s := &subscription{conn: &c.Session, subject: fmt.Sprintf("region.%d.device.%d.status", i%50, i), sid: fmt.Sprint(1000 + i)}
+		s := &subscription{session: &c.Session, subject: fmt.Sprintf("region.%d.device.%d.status", i%50, i), sid: fmt.Sprint(1000 + i)}
 		broker.accounts.global.index.Insert(s.subject, "", s)
 		subjects = append(subjects, []byte(s.subject))
 	}
 	return broker, subjects
 }
 
-// BenchmarkLookup measures what a reader needs to learn who receives a message.
+// BenchmarkLookup measures the cost of finding the receivers of a message.
 func BenchmarkLookup(b *testing.B) {
 	for _, bench := range []struct {
 		name     string
@@ -38,7 +38,7 @@ func BenchmarkLookup(b *testing.B) {
 				for _, s := range subjects {
 					c.lookup(s)
 				}
-				c.flushed()
+				c.endBatch()
 			}
 			b.ReportAllocs()
 			i, at := 0, 0
@@ -50,16 +50,16 @@ func BenchmarkLookup(b *testing.B) {
 					at = 0
 				}
 				if i++; i%100 == 0 {
-					c.flushed()
+					c.endBatch()
 				}
 			}
 		})
 	}
 }
 
-// TestCacheAdmitsWhatComesInTurn looks a few thousand subjects up in one order again and again. Many share
-// a place in the table of those seen once, and must not keep each other out of the cache.
-func TestCacheAdmitsWhatComesInTurn(t *testing.T) {
+// TestCacheAdmitsAlternatingSubjects looks up a few thousand subjects repeatedly in the same order. Many
+// share a slot in the table of subjects seen once, and must not keep each other out of the cache.
+func TestCacheAdmitsAlternatingSubjects(t *testing.T) {
 	broker, subjects := subscribed(t, 2000)
 	c := &newClient(broker, newDevNull(t)).resume().cache
 	random := rand.New(rand.NewPCG(1, 2))
@@ -73,28 +73,28 @@ func TestCacheAdmitsWhatComesInTurn(t *testing.T) {
 		for _, i := range order {
 			c.lookup(subjects[i])
 		}
-		c.flushed()
+		c.endBatch()
 	}
 	if c.admitted < len(different)*99/100 {
 		t.Errorf("%d of %d subjects are remembered", c.admitted, len(different))
 	}
 }
 
-// TestCacheDropsWhatIsUsedNoMore has two messages go to each of very many inboxes, in two accounts, as responses
-// of several parts do. They must not pile up, nor push out what is used all the time.
-func TestCacheDropsWhatIsUsedNoMore(t *testing.T) {
-	const inboxes = 5 * mostUnused
+// TestCacheEvictsUnusedEntries looks up many inboxes twice each in two accounts, as multi-part responses do.
+// They must neither accumulate nor evict the subjects in use.
+func TestCacheEvictsUnusedEntries(t *testing.T) {
+	const inboxes = 5 * maxUnswept
 	broker, subjects := subscribed(t, 100)
 	c := &newClient(broker, newDevNull(t)).resume().cache
-	home := c.account
+	global := c.account
 	for _, s := range subjects {
 		c.lookup(s)
 		c.lookup(s)
 	}
-	most := int64(0)
+	peak := int64(0)
 	for i := range inboxes {
-		for _, a := range []*account{broker.accounts.system, home} {
-			c.enter(a)
+		for _, a := range []*account{broker.accounts.system, global} {
+			c.useAccount(a)
 			for range 2 {
 				c.lookup(fmt.Appendf(nil, "_INBOX.%d", i))
 			}
@@ -103,11 +103,11 @@ func TestCacheDropsWhatIsUsedNoMore(t *testing.T) {
 		if c.lookup(subjects[i%len(subjects)]); c.resolved != before {
 			t.Fatalf("after %d inboxes, a subject is looked up anew", i)
 		}
-		c.flushed()
-		most = max(most, c.bytes)
+		c.endBatch()
+		peak = max(peak, c.bytes)
 	}
-	if limit := int64(2 * mostUnused * (entryBytes + len("_INBOX.10000"))); most > limit {
-		t.Errorf("up to %d bytes are remembered, of %d inboxes that are used no more", most, inboxes)
+	if limit := int64(2 * maxUnswept * (entryBytes + len("_INBOX.10000"))); peak > limit {
+		t.Errorf("up to %d bytes are remembered, of %d inboxes that are used no more", peak, inboxes)
 	}
 	if got := broker.cached.Load(); got != int64(c.admitted) {
 		t.Errorf("the node counts %d entries, there are %d", got, c.admitted)
@@ -115,7 +115,7 @@ func TestCacheDropsWhatIsUsedNoMore(t *testing.T) {
 	if got := broker.cacheBytes.Load(); got != c.bytes {
 		t.Errorf("the node counts %d bytes, the cache %d", got, c.bytes)
 	}
-	c.forget()
+	c.reset()
 	if bytes, entries := broker.cacheBytes.Load(), broker.cached.Load(); bytes != 0 || entries != 0 {
 		t.Errorf("%d bytes of %d entries are left of an empty cache", bytes, entries)
 	}

@@ -2,39 +2,39 @@ package pubsub
 
 import "shoal/subjects"
 
-// Limits of the caches, as estimated bytes: of one reader, and of all readers of a node.
+// Limits on the estimated size in bytes of one cache, and of all caches of a broker.
 const (
 	maxReaderCache = 32 << 20
-	maxNodeCache   = 512 << 20
+	maxBrokerCache = 512 << 20
 )
 
-// mostUnused is how many entries are remembered before those are dropped that nobody has used: so many still
-// fit the processor's caches. Replies that consist of several messages have each inbox admitted.
-const mostUnused = 4096
+// maxUnswept is the number of entries above which unused ones are evicted. This many still fit the CPU's
+// caches. Unused entries are common, because every multi-part response admits its inbox.
+const maxUnswept = 4096
 
-// flushed forgets what was needed for one batch only, and everything if the cache is too large.
-func (c *cache) flushed() {
-	c.account.count(&c.routed)
+// endBatch frees the memory of transient entries. It resets the cache if it is too large or outdated.
+func (c *cache) endBatch() {
+	c.account.routed.Take(&c.routed)
 	clear(c.slab[:c.slabUsed])
 	c.slabUsed = 0
 	c.prefixes = c.prefixes[:0]
-	if c.admitted > max(c.sweepAt, mostUnused) {
+	if c.admitted > max(c.sweepAt, maxUnswept) {
 		c.sweep()
 	}
-	if c.bytes > maxReaderCache || c.bytes > 0 && (c.total.Load() > maxNodeCache || c.worn()) {
-		c.forget()
+	if c.bytes > maxReaderCache || c.bytes > 0 && (c.total.Load() > maxBrokerCache || c.checkOutdated()) {
+		c.reset()
 	}
 }
 
-// sweep drops the entries that have not been used since the last sweep. The next one is when there are twice
-// as many as are left, so that it costs little for each that is admitted.
+// sweep evicts the entries that were not used since the last sweep. The next sweep runs when the number of
+// entries has doubled, which keeps the cost per entry low.
 func (c *cache) sweep() {
 	c.last, c.liveSets = nil, 0
 	c.sweepPage(c.page)
-	for at, p := range c.others {
+	for at, p := range c.pages {
 		p.last = nil
-		c.others[at] = p
-		if at != c.place {
+		c.pages[at] = p
+		if at != c.pageKey {
 			c.sweepPage(p)
 		}
 	}
@@ -55,34 +55,33 @@ func (c *cache) sweepPage(p page) {
 	}
 }
 
-// worn reports whether much of what the cache remembers is about connections that are gone, which
-// it would keep in memory, or about sets of receivers that have changed.
-func (c *cache) worn() bool {
-	const some = 256
-	if c.newSets > 2*c.liveSets+some {
+// checkOutdated reports whether the cache keeps many closed sessions or obsolete receiver sets in memory.
+func (c *cache) checkOutdated() bool {
+	const minChanges = 256
+	if c.newSets > 2*c.liveSets+minChanges {
 		return true
 	}
-	left := c.self.broker.sessions.left.Load()
-	if left-c.left < some {
+	numClosed := c.self.broker.sessions.numClosed.Load()
+	if numClosed-c.numClosed < minChanges {
 		return false
 	}
-	c.left = left
-	gone := 0
-	for of := range c.receivers {
-		if of.Ending() != nil {
-			gone++
+	c.numClosed = numClosed
+	closed := 0
+	for session := range c.receivers {
+		if session.Ending() != nil {
+			closed++
 		}
 	}
-	return gone > len(c.receivers)/4
+	return closed > len(c.receivers)/4
 }
 
-// forget empties the cache. It must not be called within a batch.
-func (c *cache) forget() {
+// reset empties the cache. It must not be called within a batch.
+func (c *cache) reset() {
 	c.total.Add(-c.bytes)
 	c.self.broker.cached.Add(-int64(c.admitted))
 	c.bytes, c.admitted, c.sweepAt, c.newSets, c.liveSets = 0, 0, 0, 0, 0
-	c.page, c.others, c.receivers, c.sets = page{}, nil, nil, nil
+	c.page, c.pages, c.receivers, c.sets = page{}, nil, nil, nil
 	c.seen, c.missed = nil, 0
-	c.once, c.spare = entry{}, nil
+	c.transient, c.spare = entry{}, nil
 	c.result = subjects.Result[*subscription]{}
 }

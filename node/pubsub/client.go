@@ -14,8 +14,8 @@ import (
 	"shoal/wire"
 )
 
-// restAfter is how long a client must have been silent for its reader's memory to be given back.
-const restAfter = time.Second
+// shrinkAfter is how long a client must be silent before its reader's memory is freed.
+const shrinkAfter = time.Second
 
 // Client is the session of a program that publishes and subscribes in one account.
 type Client struct {
@@ -37,7 +37,7 @@ func (c *Client) Open(b *Broker, nc net.Conn, h Handler) {
 }
 
 // Account returns the name of the client's account.
-func (c *Client) Account() string { return c.home.Load().name }
+func (c *Client) Account() string { return c.account.Load().name }
 
 func (c *Client) configureParser(p *wire.Parser) {
 	p.Role = wire.FromClient
@@ -48,25 +48,25 @@ func (c *Client) configureParser(p *wire.Parser) {
 }
 
 // handle executes one operation.
-func (c *Client) handle(w *publisher, op *wire.Op) error {
+func (c *Client) handle(p *publisher, op *wire.Op) error {
 	if op.Verb != wire.Pong {
-		w.active = true
+		p.sawActivity = true
 	}
 	switch op.Verb {
 	case wire.Pub, wire.HPub:
-		if op.HeaderLen > 0 && c.home.Load().wantsTrace(op) {
-			c.publishTraced(w, op)
+		if op.HeaderLen > 0 && c.account.Load().config.Load().Trace.MayApply(op) {
+			c.publishTraced(p, op)
 			break
 		}
-		c.publish(w, op)
+		c.publish(p, op)
 	case wire.Sub:
-		c.subscribe(w, op)
+		c.subscribe(p, op)
 	case wire.Unsub:
-		c.unsubscribe(w, op)
+		c.unsubscribe(p, op)
 	case wire.Pong:
 		c.liveness.pong(time.Now())
 	case wire.Connect:
-		c.count(w) // for the account that the client may leave
+		c.count(p) // the traffic so far belongs to the old account
 		return c.handler.Handle(op)
 	default:
 		return c.handler.Handle(op)
@@ -77,29 +77,29 @@ func (c *Client) handle(w *publisher, op *wire.Op) error {
 // Connect applies an accepted CONNECT, after [Client.Login]. A repeated CONNECT drops all subscriptions. Only
 // [Handler.Handle] may call it.
 func (c *Client) Connect(o *wire.ConnectOptions) {
-	w, b := c.current, c.broker
-	if c.home.Load() != w.cache.account {
-		b.interest.announce(b.Engine)
+	p, b := c.active, c.broker
+	if c.account.Load() != p.cache.account {
+		b.interest.Announce()
 	}
-	w.cache.forget()
-	w.cache.enter(c.home.Load())
+	p.cache.reset()
+	p.cache.useAccount(c.account.Load())
 	c.verbose, c.pedantic, c.wantsNoResponders, c.noEcho = o.Verbose, o.Pedantic, o.NoResponders, !o.Echo
 	c.headers.Store(o.Headers && !b.options().NoHeaders)
-	c.configureParser(&w.parser)
+	c.configureParser(&p.parser)
 	if label := labelOf(o); label != "" {
 		c.remote.Store(&Peer{Label: label, Name: o.Name})
 	}
 	if c.connected {
 		c.unsubscribeAll()
-		w.batch.gaveUp = true
+		p.batch.unsubscribed = true
 	} else {
 		c.connected, c.yield = true, true
-		c.liveness.connected(time.Since(c.Start))
+		c.liveness.estimateRTT(time.Since(c.Start))
 		for _, s := range c.subs.all() {
 			s.invalidate() // messages for it may be rendered differently now
 		}
 	}
-	c.ok(w)
+	c.ok(p)
 }
 
 // labelOf returns the name of a client in the log: version:language:name.
@@ -114,9 +114,9 @@ func labelOf(o *wire.ConnectOptions) string {
 // CheckPing pings a client that was silent for the interval, and ends one that has left maxOut pings unanswered.
 // It also frees the memory of an idle reader. An alarm calls it once per interval.
 func (c *Client) CheckPing(now time.Time, interval time.Duration, maxOut int) {
-	silent := time.Duration(now.UnixNano() - c.lastIn.Load())
-	if silent > restAfter {
-		c.rest()
+	silent := time.Duration(now.UnixNano() - c.lastActive.Load())
+	if silent > shrinkAfter {
+		c.shrink()
 	}
 	c.checkPing(now, silent < interval, interval, maxOut)
 }
@@ -129,30 +129,29 @@ var (
 // MaxPayload returns the size of the largest message that the client may send.
 func (c *Client) MaxPayload() int {
 	size := c.broker.options().MaxPayload
-	if limit := c.home.Load().terms.Load().limits.MaxPayload; limit > 0 {
+	if limit := c.account.Load().config.Load().Limits.MaxPayload; limit > 0 {
 		size = min(size, limit)
 	}
 	return size
 }
 
-func (c *Client) subscribe(w *publisher, op *wire.Op) {
-	w.batch.settle()
+func (c *Client) subscribe(p *publisher, op *wire.Op) {
+	p.batch.countDeliveries()
 	refused := c.trySubscribe(op)
-	c.follow(w) // what the client publishes next is to reach its new subscription
+	c.syncAccount(p) // the client's next message must reach its new subscription
 	if refused != "" {
-		c.refuse(w, refused)
+		c.refuse(p, refused)
 		return
 	}
-	w.batch.changed = true
-	c.ok(w)
+	p.batch.interestChanged = true
+	c.ok(p)
 }
 
-// trySubscribe makes a subscription, or says why there is none. One that is there already keeps its first
-// subject.
+// trySubscribe adds a subscription, or returns the error text for the client. It ignores a SID that is
+// already in use.
 func (c *Client) trySubscribe(op *wire.Op) (refused string) {
-	changing := &c.broker.accounts.changing
-	changing.RLock()
-	defer changing.RUnlock()
+	c.broker.BlockReload()
+	defer c.broker.UnblockReload()
 	opts := c.broker.options()
 	subject, queue := string(op.Subject), string(op.Queue)
 	switch {
@@ -168,53 +167,53 @@ func (c *Client) trySubscribe(op *wire.Op) (refused string) {
 		return wire.TextInvalidSubject
 	}
 	s := &subscription{
-		conn:    &c.Session,
+		session: &c.Session,
 		subject: subject,
 		queue:   queue,
 		sid:     string(op.SID),
 	}
-	home := c.home.Load()
-	s.account.Store(home)
-	s.filterBy(c.rules.Load())
+	a := c.account.Load()
+	s.account.Store(a)
+	s.setFilter(c.rules.Load())
 	c.subs.add(s)
-	home.insert(s)
+	a.subscribe(s)
 	return ""
 }
 
-func (c *Client) unsubscribe(w *publisher, op *wire.Op) {
-	w.batch.settle()
+func (c *Client) unsubscribe(p *publisher, op *wire.Op) {
+	p.batch.countDeliveries()
 	if s := c.subs.get(op.SID); s != nil {
 		limit := int64(op.Max)
 		s.limit.Store(limit)
 		if limit == 0 || limit <= s.delivered.Load() {
 			c.endSubscription(s)
-			w.batch.changed = true
+			p.batch.interestChanged = true
 		} else {
-			// Publishers that know the subscription as unlimited must look again.
+			// Publishers have cached the subscription as unlimited.
 			s.invalidate()
 		}
-		w.batch.gaveUp = true
+		p.batch.unsubscribed = true
 	}
-	c.ok(w)
+	c.ok(p)
 }
 
-// ok acknowledges an operation if the client wants that.
-func (c *Client) ok(w *publisher) {
+// ok acknowledges an operation if the client is verbose.
+func (c *Client) ok(p *publisher) {
 	if c.verbose {
-		w.batch.reply(okLine)
+		p.batch.reply(okLine)
 	}
 }
 
 // refuse reports an error that does not end the connection.
-func (c *Client) refuse(w *publisher, text string) {
+func (c *Client) refuse(p *publisher, text string) {
 	c.Log(slog.LevelError, text)
-	w.batch.reply(wire.AppendErr(nil, text))
+	p.batch.reply(wire.AppendErr(nil, text))
 }
 
-// isFull reports whether the client may have no more subscriptions.
+// isFull reports whether the client has reached its subscription limit.
 func (c *Client) isFull() bool {
 	n := c.subs.len()
-	for _, limit := range [...]int{c.broker.options().MaxSubscriptions, c.home.Load().terms.Load().limits.MaxSubscriptions} {
+	for _, limit := range [...]int{c.broker.options().MaxSubscriptions, c.account.Load().config.Load().Limits.MaxSubscriptions} {
 		if limit > 0 && n >= limit {
 			return true
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"shoal/node/pubsub/interest"
 	"shoal/node/transport"
 )
 
@@ -38,7 +39,7 @@ func (c *Client) Detach(ctx context.Context) (net.Conn, ClientState, error) {
 		SessionState: d.session, Account: c.Account(), Subscriptions: d.subscriptions,
 		Connected: c.connected, Verbose: c.verbose, Pedantic: c.pedantic, NoResponders: c.wantsNoResponders, NoEcho: c.noEcho,
 	}
-	if r := c.owes.Load(); r != nil {
+	if r := c.responses.Load(); r != nil {
 		r.Each(func(reply string, left int, expires time.Time) {
 			s.Responses = append(s.Responses, ResponseState{RawString(reply), left, expires})
 		})
@@ -92,13 +93,17 @@ func (c *Session) detach(d *detachRequest) {
 	all := c.subs.all()
 	c.leaveDelivery() // afterwards the counters are final
 	for _, s := range all {
-		if !s.full() {
+		if !s.isExhausted() {
 			d.subscriptions = append(d.subscriptions, s.state())
 		}
 	}
 	slices.SortFunc(d.subscriptions, func(a, b SubscriptionState) int { return cmp.Compare(a.SID, b.SID) })
 	if c.isRoute {
-		d.announced = c.broker.interest.detach(c.route)
+		known := make(map[interest.Topic]int)
+		c.broker.interest.Detach(&c.Conn, known)
+		for t, weight := range known {
+			d.announced = append(d.announced, InterestState{RawString(t.Account.Value()), RawString(t.Subject), RawString(t.Queue), weight})
+		}
 	}
 	d.session = c.State()
 	d.session.NumSubscriptions = len(d.subscriptions)

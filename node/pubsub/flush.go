@@ -1,156 +1,156 @@
 package pubsub
 
-// flush sends what was rendered and ends the batch.
+// flush sends the rendered messages and ends the batch.
 func (b *batch) flush() {
-	if len(b.sets) == 0 && !b.gaveUp && !b.changed {
+	if len(b.sets) == 0 && !b.unsubscribed && !b.interestChanged {
 		return
 	}
 	b.send()
 	for _, set := range b.sets {
 		for _, r := range set.receivers {
-			if r.own == nil && r != b.self {
-				r.conn.visitors.leave(r.era)
+			if r.buffer == nil && r != b.self {
+				r.session.senders.leave(r.epoch)
 			}
 		}
 	}
-	for _, r := range b.owns {
+	for _, r := range b.separated {
 		if r != b.self {
-			r.conn.visitors.leave(r.era)
+			r.session.senders.leave(r.epoch)
 		}
 	}
-	if b.gaveUp {
-		// What others have rendered for those subscriptions has to arrive before the client
-		// learns that nothing will.
-		b.gaveUp = false
-		b.self.conn.visitors.wait()
+	if b.unsubscribed {
+		// Messages that other readers have rendered for the ended subscriptions must arrive before the
+		// acknowledgement.
+		b.unsubscribed = false
+		b.self.session.senders.wait()
 	}
 	b.sendSelf()
 	b.reset()
 }
 
-// flushPart sends what was rendered within a batch that goes on, without ending the visits to its
-// receivers. If the reader's own client has given up a subscription, what it gets has to wait for
-// the end of the batch.
+// flushPart sends the rendered messages in the middle of a batch. The reader stays registered as a sender
+// with all receivers. If its own client has unsubscribed, that client's output waits for the end of the
+// batch.
 func (b *batch) flushPart() {
 	b.send()
-	if !b.gaveUp {
+	if !b.unsubscribed {
 		b.sendSelf()
-	} else if b.self.batch == b.n && b.self.own == nil {
-		b.part(b.self)
+	} else if b.self.batch == b.n && b.self.buffer == nil {
+		b.separate(b.self)
 	}
-	b.empty()
+	b.releaseBuffers()
 }
 
-// send sends what was rendered for others. Peers are told of new interest first: the messages may
-// ask for replies to it.
+// send writes to all receivers except the reader's own connection. It announces new interest first, because
+// the messages may ask for replies to it.
 func (b *batch) send() {
-	b.settle()
-	if b.changed {
-		b.changed = false
-		b.self.conn.broker.interest.announce(b.pool)
+	b.countDeliveries()
+	if b.interestChanged {
+		b.interestChanged = false
+		b.self.session.broker.interest.Announce()
 	}
-	// A wide flush queues everything, so it is not for messages that would be copied too often.
+	// A wide flush queues everything, so avoid it if that would take too many copies.
 	receivers := b.touched
-	if b.private >= 2*maxPrivate {
+	if b.patchedBytes >= 2*maxPatchedBytes {
 		receivers = 0
 	}
 	b.sender.Begin(receivers)
 	for _, set := range b.sets {
-		if set.receivers[0].conn.isRoute {
-			b.routed += len(set.stream.Data)
+		if set.receivers[0].session.isRoute {
+			b.routed += len(set.buffer.Data)
 		}
 		for i, r := range set.receivers {
-			if r.own == nil && r != b.self {
-				b.sender.Send(&r.conn.Conn, b.fill(set, i))
+			if r.buffer == nil && r != b.self {
+				b.sender.Send(&r.session.Conn, b.patch(set, i))
 			}
 		}
 	}
-	for _, r := range b.owns {
+	for _, r := range b.separated {
 		if r != b.self {
-			b.sender.Send(&r.conn.Conn, r.own)
+			b.sender.Send(&r.session.Conn, r.buffer)
 		}
 	}
 	b.sender.Flush()
 }
 
-// sendSelf sends what was rendered for the reader's own connection. It comes last: when a publisher
-// sees the PONG behind its messages, they have been sent.
+// sendSelf writes to the reader's own connection. It runs last, so a publisher that sees a PONG knows that
+// its earlier messages were sent.
 func (b *batch) sendSelf() {
 	switch r := b.self; {
 	case r.batch != b.n:
-	case r.own != nil:
-		r.conn.Send(r.own)
+	case r.buffer != nil:
+		r.session.Send(r.buffer)
 	default:
-		r.conn.Send(b.fill(r.set, r.at))
+		r.session.Send(b.patch(r.set, r.index))
 	}
 }
 
-// addAlone sends a message at once to a set of which so many receivers have streams of their own
-// that copying it into all of them would take too much memory.
-func (b *batch) addAlone(g *group, prefix, tail []byte, size int) {
+// sendNow sends a message immediately. It is for a set with so many separate buffers that a copy in each
+// would take too much memory.
+func (b *batch) sendNow(g *group, prefix, tail []byte, size int) {
 	b.flushPart()
 	set := g.set
-	set.stream.AddMessage(b.pool, prefix, tail, size)
+	set.buffer.AddMessage(b.engine, prefix, tail, size)
 	if len(g.sids) > 0 {
-		b.dig(g, len(tail))
+		b.addPatch(g, len(tail))
 	}
-	b.settle()
+	b.countDeliveries()
 	b.sender.Begin(0)
 	for i, r := range set.receivers {
-		if r == b.self && b.gaveUp {
-			b.addFor(r.own, g, i, prefix, tail, size) // flushPart has seen to it that there is one
+		if r == b.self && b.unsubscribed {
+			b.addFor(r.buffer, g, i, prefix, tail, size) // flushPart has created the buffer
 		} else {
-			b.sender.Send(&r.conn.Conn, b.fill(set, i))
+			b.sender.Send(&r.session.Conn, b.patch(set, i))
 		}
 	}
 	b.sender.Flush()
-	b.empty()
+	b.releaseBuffers()
 }
 
-// settle adds the messages rendered so far to their subscriptions, and ends those that have had
-// their fill.
-func (b *batch) settle() {
+// countDeliveries adds the messages rendered so far to their subscriptions, and ends the subscriptions that
+// have reached their limit.
+func (b *batch) countDeliveries() {
 	for i, g := range b.groups {
 		b.ended = g.count(b.ended)
 		b.groups[i] = nil
 	}
 	b.groups = b.groups[:0]
 	for i, s := range b.ended {
-		s.conn.endSubscription(s)
-		b.changed = true
+		s.session.endSubscription(s)
+		b.interestChanged = true
 		b.ended[i] = nil
 	}
 	b.ended = b.ended[:0]
 }
 
-// reset makes ready for the next batch.
+// reset prepares the next batch.
 func (b *batch) reset() {
-	b.empty()
+	b.releaseBuffers()
 	for i, set := range b.sets {
-		set.apart = set.apart[:0]
+		set.separate = set.separate[:0]
 		b.sets[i] = nil
 	}
-	for i, r := range b.owns {
-		b.spare = append(b.spare, r.own)
-		r.own = nil
-		b.owns[i] = nil
+	for i, r := range b.separated {
+		b.spare = append(b.spare, r.buffer)
+		r.buffer = nil
+		b.separated[i] = nil
 	}
-	b.sets, b.owns, b.touched = b.sets[:0], b.owns[:0], 0
+	b.sets, b.separated, b.touched = b.sets[:0], b.separated[:0], 0
 	b.n++
 }
 
-// empty gives the memory of all streams back.
-func (b *batch) empty() {
+// releaseBuffers returns the memory of all buffers to the engine.
+func (b *batch) releaseBuffers() {
 	for _, set := range b.sets {
-		set.stream.Reset(b.pool)
-		set.firstHole, set.lastHole = 0, 0
+		set.buffer.Reset(b.engine)
+		set.firstPatch, set.lastPatch = 0, 0
 	}
-	for _, r := range b.owns {
-		if r != b.self || !b.gaveUp {
-			r.own.Reset(b.pool)
+	for _, r := range b.separated {
+		if r != b.self || !b.unsubscribed {
+			r.buffer.Reset(b.engine)
 		}
 	}
-	clear(b.holes)
-	b.holes = b.holes[:0]
-	b.rendered, b.private, b.full = 0, 0, false
+	clear(b.patches)
+	b.patches = b.patches[:0]
+	b.rendered, b.patchedBytes, b.full = 0, 0, false
 }

@@ -6,50 +6,50 @@ import (
 	"time"
 )
 
-// group is the subscriptions that receive a message in the same bytes, but for their IDs. A
-// connection is in a group at most once.
+// group holds the subscriptions that get a message as the same bytes, except for their IDs. A session is in a
+// group at most once.
 type group struct {
 	groupKey
 	set  *receiverSet
 	subs []*subscription
 	// prefix is "HMSG subject sid ", or "HMSG account subject " if the receivers are peers.
 	prefix []byte
-	// bare precedes a message without headers: it has MSG or RMSG instead.
-	bare []byte
-	// sids are the IDs for the receivers of the set, one behind the other, if they differ.
+	// barePrefix is the prefix for a message without headers. It has MSG or RMSG instead of HMSG.
+	barePrefix []byte
+	// sids concatenates the subscription IDs in the order of set. It is empty if all are equal.
 	sids []byte
-	// limited says that there is one subscription, which ends after a number of messages.
+	// limited is set if the group is a single subscription with a message limit.
 	limited bool
 	routed  bool // the receivers are peers
-	// rendered is the number of messages that are not yet counted at the subscriptions.
+	// rendered is the number of messages that are not yet counted in the subscriptions.
 	rendered int64
-	one      [1]*subscription // memory for subs
+	one      [1]*subscription // backs subs while there is only one
 
-	peer       *group   // by which a member of a queue group is reached, if that is at a peer
-	plain      bool     // the peer has interest outside of queue groups
-	named      []string // the queue groups whose member is chosen at the peer, for the current message
-	namedBytes int      // their length in a line
+	peer           *group   // for a remote queue member, the group of its peer
+	plain          bool     // the peer has interest outside of queue groups
+	queueNames     []string // the queue groups that the peer serves for the current message
+	queueNameBytes int      // their length in a line
 }
 
-// groupKey is what the subscriptions of a group have in common.
+// groupKey holds the properties that the subscriptions of a group share.
 type groupKey struct {
-	nth       int32 // the first subscriptions of all connections form groups, the second ones others
-	sidLen    int32
-	noHeaders bool   // the receivers understand no headers
-	answers   bool   // the receivers may answer, see conn.owes
-	shown     string // the subject for the receivers, if it is another
+	nth          int32 // n for a session's nth matching subscription, so that it is in no group twice
+	sidLen       int32
+	noHeaders    bool   // the receivers understand no headers
+	mayRespond   bool   // the receivers have allow_responses
+	localSubject string // the subject that the receivers see, if an import changes it
 }
 
-// keyOf returns the key for a subscription, of which each is asked for once in a resolve.
-func (c *cache) keyOf(r *receiver, s *subscription, shown string) groupKey {
+// nextKey returns the group key of a subscription. resolve calls it once per subscription.
+func (c *cache) nextKey(r *receiver, s *subscription, localSubject string) groupKey {
 	if r.round != c.round {
 		r.round, r.nth = c.round, 0
 	}
 	r.nth++
-	return groupKey{r.nth, int32(len(s.sid)), !s.conn.headers.Load(), s.conn.owes.Load() != nil, shown}
+	return groupKey{r.nth, int32(len(s.sid)), !s.session.headers.Load(), s.session.responses.Load() != nil, localSubject}
 }
 
-// join adds a subscription to a group, whose set is being formed.
+// join adds a subscription to a group that is not yet complete.
 func (c *cache) join(g *group, r *receiver, s *subscription) {
 	if len(g.subs) == 1 {
 		first := g.set.receivers[0]
@@ -69,8 +69,8 @@ func (c *cache) newSet() *receiverSet {
 	return new(receiverSet)
 }
 
-// complete ends the forming of a group of several clients: it finds the one set of its receivers, and
-// notes their IDs if they differ.
+// complete finishes a group of several clients. It interns the set, and records the subscription IDs if they
+// differ.
 func (c *cache) complete(g *group) {
 	c.internSet(g)
 	other := func(s *subscription) bool { return s.sid != g.subs[0].sid }
@@ -82,7 +82,7 @@ func (c *cache) complete(g *group) {
 	}
 }
 
-// internSet has a group of several use the one set of its receivers.
+// internSet replaces the group's set with the canonical one.
 func (c *cache) internSet(g *group) {
 	formed := g.set
 	for i, r := range formed.receivers {
@@ -95,18 +95,18 @@ func (c *cache) internSet(g *group) {
 	}
 }
 
-// sid returns the ID for the i-th receiver of the set, if they differ.
+// sid returns the subscription ID of the set's ith receiver. g.sids must not be empty.
 func (g *group) sid(i int) []byte {
 	n := int(g.sidLen)
 	return g.sids[i*n : (i+1)*n]
 }
 
-// intern returns the one set with these receivers, in whatever order, so that subjects with the same
-// receivers share a stream. The slot of each receiver is its place in the set that is given.
+// intern returns the canonical set with these receivers in any order, so that subjects with the same
+// receivers share a buffer. Each receiver's slot must be its index in set.
 func (c *cache) intern(set *receiverSet) *receiverSet {
 	var hash uint64
 	for _, r := range set.receivers {
-		hash += maphash.Comparable(c.seed, r.conn.ID)
+		hash += maphash.Comparable(c.seed, r.session.ID)
 	}
 	for _, known := range c.sets[hash] {
 		if known.equals(set) {
@@ -122,7 +122,7 @@ func (c *cache) intern(set *receiverSet) *receiverSet {
 	return set
 }
 
-// equals reports whether the set has the receivers of another one, whose slots are their places there.
+// equals reports whether two sets have the same receivers. Each slot must be the index in other.
 func (set *receiverSet) equals(other *receiverSet) bool {
 	if len(set.receivers) != len(other.receivers) {
 		return false
@@ -135,18 +135,18 @@ func (set *receiverSet) equals(other *receiverSet) bool {
 	return true
 }
 
-// expectAnswers lets the receivers answer a message.
-func (g *group) expectAnswers(reply []byte) {
+// allowResponses permits the receivers to publish to reply.
+func (g *group) allowResponses(reply []byte) {
 	now := time.Now()
 	for _, s := range g.subs {
-		if owes := s.conn.owes.Load(); owes != nil {
+		if owes := s.session.responses.Load(); owes != nil {
 			owes.Track(string(reply), now)
 		}
 	}
 }
 
-// count adds the messages of the batch to the subscriptions, and appends those that thereby had
-// their fill to ended.
+// count adds the batch's messages to the subscriptions. It appends the subscriptions that reach their limit
+// to ended.
 func (g *group) count(ended []*subscription) []*subscription {
 	if !g.limited {
 		for _, s := range g.subs {

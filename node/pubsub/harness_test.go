@@ -15,7 +15,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// raceEnabled says that the race detector is on, under which pools drop what they hold.
+// raceEnabled is set under the race detector, which makes a sync.Pool drop items.
 var raceEnabled bool
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -29,7 +29,7 @@ func testOptions(o Options) Options {
 	return o
 }
 
-// newBroker returns a broker whose alarms ring until the test ends.
+// newBroker returns a broker whose alarms run until the test ends.
 func newBroker(t testing.TB, o Options) *Broker {
 	t.Helper()
 	b, err := New(testOptions(o))

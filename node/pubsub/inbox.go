@@ -6,17 +6,16 @@ import (
 	"shoal/wire"
 )
 
-// inbox is the far end of the connection of a [Local]. It is written to by one goroutine at a
-// time.
+// inbox parses the output for a [Local] and calls its handlers. One goroutine at a time writes to it.
 type inbox struct {
 	parser wire.Parser
-	rest   []byte // of an operation that has not arrived as a whole
+	rest   []byte // the start of an incomplete operation
 
 	mu       sync.Mutex // guards handlers
 	handlers map[string]func(*Message)
 }
 
-func (i *inbox) handle(sid string, f func(*Message)) {
+func (i *inbox) setHandler(sid string, f func(*Message)) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if f == nil {

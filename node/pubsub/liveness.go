@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// liveness keeps account of a connection's PINGs.
+// liveness tracks the pings of a connection.
 type liveness struct {
-	mu   sync.Mutex    // guards the rest
-	out  int           // PINGs without a PONG
-	sent time.Time     // when the last PING was sent
-	open bool          // it has not been answered
-	rtt  time.Duration // the last one known
+	mu         sync.Mutex    // guards the rest
+	out        int           // PINGs without a PONG
+	sent       time.Time     // when the last PING was sent
+	awaitsPong bool          // the last PING is unanswered
+	rtt        time.Duration // the last known round trip time
 }
 
 type livenessVerdict int
@@ -22,47 +22,47 @@ const (
 	livenessStale                        // the other side is gone
 )
 
-// tick decides what to do when the ping interval is over. A connection that has sent something
-// meanwhile is left alone, unless it has not been pinged for long: the round trip is of interest too.
+// tick decides what to do at the end of a ping interval. A busy connection is pinged only to refresh its
+// round trip time.
 func (l *liveness) tick(now time.Time, busy bool, maxOut int) livenessVerdict {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if busy && !l.sent.IsZero() && now.Sub(l.sent) < staleRTT {
+	if busy && !l.sent.IsZero() && now.Sub(l.sent) < maxRTTAge {
 		return livenessQuiet
 	}
 	if l.out+1 > maxOut {
 		return livenessStale
 	}
 	l.out++
-	l.sent, l.open = now, true
+	l.sent, l.awaitsPong = now, true
 	return livenessPing
 }
 
-// ask notes a PING that does not count if it is not answered. It reports false if there is one already that waits for its
-// answer.
-func (l *liveness) ask(now time.Time) bool {
+// startPing records a PING that does not count towards the limit. It reports false if another one is
+// unanswered.
+func (l *liveness) startPing(now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.open {
+	if l.awaitsPong {
 		return false
 	}
-	l.sent, l.open = now, true
+	l.sent, l.awaitsPong = now, true
 	return true
 }
 
-// pong notes an answer, or an unsolicited PONG, which does no harm.
+// pong records a PONG. An unsolicited one is harmless.
 func (l *liveness) pong(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.out = 0
-	if l.open {
+	if l.awaitsPong {
 		l.rtt = now.Sub(l.sent)
-		l.open = false
+		l.awaitsPong = false
 	}
 }
 
-// connected estimates the round trip until a PING has measured it.
-func (l *liveness) connected(sinceAccept time.Duration) {
+// estimateRTT sets the round trip time unless a PING has measured it.
+func (l *liveness) estimateRTT(sinceAccept time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.rtt == 0 {
@@ -70,15 +70,15 @@ func (l *liveness) connected(sinceAccept time.Duration) {
 	}
 }
 
-// roundTrip returns the last round trip that is known, or 0.
+// roundTrip returns the last known round trip time, or 0.
 func (l *liveness) roundTrip() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.rtt
 }
 
-// staleRTT is the age from which a measured round trip is taken again although the client is busy.
-const staleRTT = time.Hour
+// maxRTTAge is the age at which the round trip time is measured again, even for a busy client.
+const maxRTTAge = time.Hour
 
 func (c *Session) checkPing(now time.Time, busy bool, interval time.Duration, maxOut int) {
 	switch c.liveness.tick(now, busy, maxOut) {
@@ -89,9 +89,9 @@ func (c *Session) checkPing(now time.Time, busy bool, interval time.Duration, ma
 	}
 }
 
-// describe fills in the part of a state that is about pings.
+// describe fills in the ping fields of s.
 func (l *liveness) describe(s *SessionState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.PingsOut, s.LastPing, s.AwaitsPong, s.RTT = l.out, l.sent, l.open, l.rtt
+	s.PingsOut, s.LastPing, s.AwaitsPong, s.RTT = l.out, l.sent, l.awaitsPong, l.rtt
 }

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -83,7 +84,7 @@ func (b *Broker) NewLocal(o LocalOptions) (*Local, error) {
 	}
 	c.isLocal, c.noEcho = true, o.NoEcho
 	c.headers.Store(true)
-	c.home.Store(b.accounts.get(o.Account))
+	c.account.Store(b.accounts.get(o.Account))
 	b.sessions.addLocal(l)
 	return l, nil
 }
@@ -91,7 +92,7 @@ func (b *Broker) NewLocal(o LocalOptions) (*Local, error) {
 // Subscribe adds a subscription and returns its ID.
 func (l *Local) Subscribe(o LocalSubscription) (sid string, err error) {
 	switch {
-	case !isPattern(o.Subject):
+	case !isWord(o.Subject) || !subjects.Valid(o.Subject):
 		return "", fmt.Errorf("pubsub: Subject %q is not valid", o.Subject)
 	case strings.ContainsAny(o.Queue, blanks):
 		return "", fmt.Errorf("pubsub: Queue %q contains white space", o.Queue)
@@ -105,16 +106,16 @@ func (l *Local) Subscribe(o LocalSubscription) (sid string, err error) {
 	}
 	l.lastSID++
 	c, b := &l.session, l.session.broker
-	s := &subscription{conn: c, subject: o.Subject, queue: o.Queue, sid: strconv.Itoa(l.lastSID), private: o.Private, noImports: o.NoImports}
-	s.account.Store(c.home.Load())
+	s := &subscription{session: c, subject: o.Subject, queue: o.Queue, sid: strconv.Itoa(l.lastSID), private: o.Private, noImports: o.NoImports}
+	s.account.Store(c.account.Load())
 	if l.inbox != nil {
-		l.inbox.handle(s.sid, o.Handle)
+		l.inbox.setHandler(s.sid, o.Handle)
 	}
 	b.BlockReload()
 	c.subs.add(s)
-	c.home.Load().insert(s)
+	c.account.Load().subscribe(s)
 	b.UnblockReload()
-	b.interest.announce(b.Engine)
+	b.interest.Announce()
 	return s.sid, nil
 }
 
@@ -129,18 +130,18 @@ func (l *Local) Unsubscribe(sid string) {
 		return
 	}
 	c.endSubscription(s)
-	c.broker.interest.announce(c.broker.Engine)
+	c.broker.interest.Announce()
 	if l.inbox != nil {
-		l.inbox.handle(sid, nil)
+		l.inbox.setHandler(sid, nil)
 	} else {
-		c.visitors.wait()
+		c.senders.wait()
 	}
 }
 
 // Publish sends messages as one batch: each receiver gets all of its messages in one write. It never waits for a
 // slow receiver. It returns how many messages had a receiver. If one is not valid, none is sent.
 func (l *Local) Publish(messages ...Message) (delivered int, err error) {
-	return l.PublishIn(l.session.home.Load().name, messages...)
+	return l.PublishIn(l.session.account.Load().name, messages...)
 }
 
 // PublishIn is Publish in another account.
@@ -160,20 +161,20 @@ func (l *Local) PublishIn(account string, messages ...Message) (delivered int, e
 	if l.closed {
 		return 0, ErrClosed
 	}
-	w := c.broker.newWork(c)
-	c.current = w
-	w.cache.enter(a)
+	p := c.broker.newPublisher(c)
+	c.active = p
+	p.cache.useAccount(a)
 	var scratch []byte
 	for i := range messages {
-		op := &w.parser.Op
+		op := &p.parser.Op
 		scratch = messages[i].fill(op, scratch[:0])
-		w.msgs++
-		w.bytes += uint64(len(op.Payload))
-		if w.deliverAll(w.lookup(op), op, longestChain) {
+		p.msgs++
+		p.bytes += uint64(len(op.Payload))
+		if p.deliverAll(p.lookup(op), op, maxImportDepth) {
 			delivered++
 		}
-		if w.batch.full {
-			c.finish(w)
+		if p.batch.full {
+			c.finish(p)
 		}
 	}
 	c.release()
@@ -184,7 +185,7 @@ func (l *Local) PublishIn(account string, messages ...Message) (delivered int, e
 // sink cannot make requests, and neither can a handler of the same client.
 func (l *Local) Request(ctx context.Context, m Message) (*Message, error) {
 	responses := make(chan *Message, 1)
-	m.Reply = "_INBOX." + randomText(15)
+	m.Reply = "_INBOX." + rand.Text()
 	sid, err := l.Subscribe(LocalSubscription{Subject: m.Reply, Handle: func(r *Message) {
 		select {
 		case responses <- r:
@@ -209,13 +210,13 @@ func (l *Local) Request(ctx context.Context, m Message) (*Message, error) {
 // HasInterest reports whether another client, or a peer, would get a message on subject. A reply to a request
 // from another account always counts.
 func (l *Local) HasInterest(subject string) bool {
-	a := l.session.home.Load()
-	if strings.HasPrefix(subject, *a.replies.prefix.Load()) {
+	a := l.session.account.Load()
+	if strings.HasPrefix(subject, a.replies.Prefix()) {
 		return true
 	}
 	var r subjects.Result[*subscription]
 	a.index.Match([]byte(subject), &r)
-	return len(r.Queues) > 0 || slices.ContainsFunc(r.Plain, func(s *subscription) bool { return s.conn != &l.session })
+	return len(r.Queues) > 0 || slices.ContainsFunc(r.Plain, func(s *subscription) bool { return s.session != &l.session })
 }
 
 // State describes the client.

@@ -1,12 +1,12 @@
 package pubsub
 
-// A client that has proved nothing can be somebody in another account after a reload. It moves there while it works,
-// with its subscriptions. Others move as well, and none of them is to miss a message of another. So for a moment the
-// subscriptions are in both accounts:
+// A reload can assign another account to a client that has presented no credentials. The client then moves
+// there with its subscriptions while it keeps running. Clients that move together must not miss each other's
+// messages, so their subscriptions are briefly in both accounts:
 //
-//  1. The subscriptions of all who move come into the new account, and the peers are told.
-//  2. From their next batch on, those clients publish there.
-//  3. When the last batch has ended that began before, the subscriptions leave the old account.
+// 1. The subscriptions of all moving clients enter the new account, and are announced to the peers.
+// 2. From their next batch on, the clients publish in the new account.
+// 3. When all earlier batches have ended, the subscriptions leave the old account.
 
 // move is a client that goes to another account.
 type move struct {
@@ -14,15 +14,16 @@ type move struct {
 	to     *account
 }
 
-// begin has the client publish in the new account from its next batch on. The caller holds changing of the accounts
-// for writing.
+// begin switches the client to the new account, starting with its next batch. The caller holds the reload
+// lock exclusively.
 func (m move) begin() {
-	m.client.home.Load().clients.Add(-1)
+	m.client.account.Load().clients.Add(-1)
 	m.to.clients.Add(1)
-	m.client.broker.sessions.moves(m.client, m.to)
+	m.client.broker.sessions.moveClient(m.client, m.to)
 }
 
-// finishMoves returns when nothing is left in the old accounts of clients that have begun to move.
+// finishMoves waits for the running batches of the moving clients, and removes their subscriptions from the
+// old accounts.
 func (b *Broker) finishMoves(moves []move) {
 	if len(moves) == 0 {
 		return
@@ -30,38 +31,37 @@ func (b *Broker) finishMoves(moves []move) {
 	for _, m := range moves {
 		m.client.batches.wait()
 	}
-	changing := &b.accounts.changing
-	changing.Lock()
-	for _, m := range moves {
-		for _, s := range m.client.subs.all() {
-			s.leave()
+	b.reconfigure(func() {
+		for _, m := range moves {
+			for _, s := range m.client.subs.all() {
+				s.endMove()
+			}
 		}
-	}
-	changing.Unlock()
-	b.interest.announce(b.Engine)
+	})
+	b.interest.Announce()
 }
 
-// join has a subscription be in another account, and in its old one as well until it is told to leave. The caller
-// holds changing of the accounts for writing.
-func (s *subscription) join(to *account) {
-	x := s.particulars()
-	x.former = s.account.Load()
-	s.specialize(x)
-	s.account.Store(to) // afterwards, for invalidate looks at it first
-	s.reshadow()
-	to.put(s)
+// beginMove adds a subscription to another account. It stays in the old one until endMove. The caller holds
+// the reload lock exclusively.
+func (s *subscription) beginMove(to *account) {
+	x := s.copyExtras()
+	x.oldAccount = s.account.Load()
+	s.setExtras(x)
+	s.account.Store(to) // stored second, because invalidate loads it first
+	s.updateShadows()
+	to.add(s)
 }
 
-// leave takes a subscription out of its old account, if it is still there. The caller holds changing of the accounts
-// for writing.
-func (s *subscription) leave() {
-	x := s.particulars()
-	former := x.former
+// endMove removes a subscription from its old account, if it has one. The caller holds the reload lock
+// exclusively.
+func (s *subscription) endMove() {
+	x := s.copyExtras()
+	former := x.oldAccount
 	if former == nil {
 		return
 	}
-	x.former = nil
-	s.specialize(x)
+	x.oldAccount = nil
+	s.setExtras(x)
 	former.remove(s)
-	s.reshadow()
+	s.updateShadows()
 }

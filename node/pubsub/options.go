@@ -18,7 +18,7 @@ type Options struct {
 	Accounts      []AccountOptions
 	SystemAccount string
 
-	// Clustered says that there may be routes. ClusterName selects the destinations of mappings.
+	// Clustered is set if there may be routes. ClusterName selects the destinations of mappings.
 	Clustered   bool
 	ClusterName string
 

@@ -14,15 +14,15 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// plant makes a node panic that looks up who gets messages to a subject: a subscription there has no connection.
-func plant(b *Broker, subject string) {
+// injectPanic makes every lookup of subject panic, by adding a subscription without a session.
+func injectPanic(b *Broker, subject string) {
 	s := &subscription{subject: subject}
 	s.account.Store(b.accounts.global)
 	b.accounts.global.index.Insert(subject, "", s)
 }
 
-// TestPanicEndsOneConnection has the reader of a client, and that of a route, panic in the middle of a batch. Others
-// get neither half a message nor wait for that reader.
+// TestPanicEndsOneConnection makes the reader of a client or a route panic in the middle of a batch. Other
+// clients neither get half a message nor wait for that reader.
 func TestPanicEndsOneConnection(t *testing.T) {
 	for _, kind := range []string{"client", "route"} {
 		t.Run(kind, func(t *testing.T) {
@@ -30,7 +30,7 @@ func TestPanicEndsOneConnection(t *testing.T) {
 			b := newBroker(t, Options{
 				Logger: slog.New(slog.NewTextHandler(&log, nil)),
 			})
-			plant(b, "boom")
+			injectPanic(b, "boom")
 			s, _ := dial(t, b, wiretest.ConnectQuiet+"SUB a 1\r\nSUB a.* 2\r\nSUB once 3\r\nUNSUB 3 1\r\n")
 			s.Sync()
 
@@ -50,14 +50,14 @@ func TestPanicEndsOneConnection(t *testing.T) {
 			}
 			wiretest.Eventually(t, "the connection is gone", func() bool { return len(b.sessions.allClients()) == 1 && len(b.sessions.allRoutes()) == 0 })
 
-			// The subscriber is served, and nobody keeps it from unsubscribing.
+			// The subscriber still gets messages and can unsubscribe.
 			q, _ := dial(t, b, wiretest.ConnectQuiet+"PUB a 2\r\nho\r\nPUB once 2\r\nho\r\n")
 			q.Sync()
 			s.Want(wiretest.Msg("a", "1", "ho"))
 			s.Send("UNSUB 1\r\nUNSUB 2\r\n")
 			s.Sync()
 			if got := b.accounts.len(); got != 1 {
-				t.Errorf("%d subscriptions are left, want the one that was planted", got)
+				t.Errorf("%d subscriptions are left, want the one that was injected", got)
 			}
 			if kind == "client" && c.Ending().Reason != "Internal Error" {
 				t.Errorf("the client has ended with %v", c.Ending())
@@ -73,21 +73,22 @@ func TestPanicEndsOneConnection(t *testing.T) {
 	}
 }
 
-// TestPanicGoesOn has functions panic that may leave something half done that others use. Nothing holds that panic up.
-func TestPanicGoesOn(t *testing.T) {
+// TestPanicInSharedStateIsFatal checks that guard does not recover panics in functions that change shared
+// state.
+func TestPanicInSharedStateIsFatal(t *testing.T) {
 	b := newBroker(t, Options{})
-	plant(b, "x")
+	injectPanic(b, "x")
 	c := newClient(b, newDevNull(t))
 	for name, f := range map[string]func() error{
 		"an unknown file": func() error { panic("x") },
 		"the index":       func() error { b.accounts.global.index.All(nil); return nil },
-		"the accounts":    func() error { (*account)(nil).insert(nil); return nil },
+		"the accounts":    func() error { (*account)(nil).subscribe(nil); return nil },
 		"sending":         func() error { new(Session).Send(&transport.Buffer{Data: []byte("x")}); return nil },
 	} {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s: the panic was held up", name)
+					t.Errorf("%s: the panic was recovered", name)
 				}
 			}()
 			err := c.guard(f)
@@ -100,15 +101,17 @@ func TestPanicGoesOn(t *testing.T) {
 	}
 }
 
-// TestContainedFiles checks that the files are there from which a panic ends one connection, and that defer
-// releases every lock that they take.
+// TestContainedFiles checks that the contained files exist and release every lock with defer.
 func TestContainedFiles(t *testing.T) {
 	lock := regexp.MustCompile(`(?m)^\s*(\S+)\.(R?)Lock\(\)\n\s*(.*)$`)
 	for _, name := range contained {
 		dir, file := filepath.Split(name)
-		text, err := os.ReadFile(filepath.Join(cmp.Or(map[string]string{"node/": "..", "subjects/": "../../subjects"}[dir], "../"+dir), file))
+		text, err := os.ReadFile(filepath.Join(cmp.Or(map[string]string{"node/": "..", "subjects/": "../../subjects", "accountconf/": dir, "msgtrace/": dir}[dir], "../"+dir), file))
 		if err != nil {
 			t.Error(err)
+		}
+		if s := string(text); dir == "pubsub/" && strings.Count(s, ".BlockReload()") != strings.Count(s, ".BlockReload()\n\tdefer ") {
+			t.Errorf("%s: BlockReload is not followed by defer", name)
 		}
 		for _, m := range lock.FindAllStringSubmatch(string(text), -1) {
 			if want := "defer " + m[1] + "." + m[2] + "Unlock()"; m[3] != want {

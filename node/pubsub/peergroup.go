@@ -10,37 +10,37 @@ import (
 func (c *cache) resolveQueue(e *entry, subject []byte, found *subjects.Group[*subscription], admitted bool) {
 	q := queueGroup{name: found.Name}
 	for _, s := range found.Members {
-		if c.excluded(s, subject) {
+		if c.isExcluded(s, subject) {
 			continue
 		}
-		if s.conn.isRoute {
+		if s.session.isRoute {
 			q.remote = true
 			q.members = append(q.members, c.remoteMember(e, subject, s, admitted))
 			continue
 		}
-		s, shown, ok := c.shown(s, subject)
+		s, localSubject, ok := c.target(s, subject)
 		if !ok {
 			continue
 		}
-		r := c.receiver(s.conn)
-		q.members = append(q.members, c.clientGroup(subject, r, s, c.keyOf(r, s, shown), s.limit.Load() > 0, admitted))
+		r := c.receiver(s.session)
+		q.members = append(q.members, c.clientGroup(subject, r, s, c.nextKey(r, s, localSubject), s.limit.Load() > 0, admitted))
 	}
 	if len(q.members) > 0 {
 		e.queues = append(e.queues, q)
 	}
 }
 
-// remoteMember returns the group of a member at a peer, and has the peer among those of e.
+// remoteMember returns the group for a remote queue member, and adds its peer to e.peers.
 func (c *cache) remoteMember(e *entry, subject []byte, s *subscription, admitted bool) *group {
-	g := c.newGroup(0, c.receiver(s.conn), s, admitted)
+	g := c.newGroup(0, c.receiver(s.session), s, admitted)
 	g.peer = c.peerGroup(e, subject, s, admitted)
 	return g
 }
 
-// peerGroup returns the group of the peer that s is of, and has it among the peers of e.
+// peerGroup returns the group for the peer that owns s, and adds it to e.peers if necessary.
 func (c *cache) peerGroup(e *entry, subject []byte, s *subscription, admitted bool) *group {
 	for _, g := range e.peers {
-		if g.subs[0].conn == s.conn {
+		if g.subs[0].session == s.session {
 			return g
 		}
 	}
@@ -49,8 +49,8 @@ func (c *cache) peerGroup(e *entry, subject []byte, s *subscription, admitted bo
 	return g
 }
 
-// resolvePeers fills in the peers that are interested outside of queue groups. All of them get the
-// same bytes, unless queue groups are to be named.
+// resolvePeers adds the peers with plain interest to e. They share one rendering unless queue groups must be
+// named.
 func (c *cache) resolvePeers(e *entry, subject []byte, admitted bool) {
 	if len(c.remote) == 0 {
 		return
@@ -64,8 +64,8 @@ func (c *cache) resolvePeers(e *entry, subject []byte, admitted bool) {
 	first := len(e.groups)
 	for _, s := range c.remote {
 		alike := func(g *group) bool {
-			other := g.subs[0].conn
-			return g.noHeaders == !s.conn.headers.Load() && other.route.scope.dedicated() == s.conn.route.scope.dedicated()
+			other := g.subs[0].session
+			return g.noHeaders == !s.session.headers.Load() && other.route.scope.IsDedicated() == s.session.route.scope.IsDedicated()
 		}
 		i := slices.IndexFunc(e.groups[first:], alike)
 		if i < 0 {
@@ -74,8 +74,8 @@ func (c *cache) resolvePeers(e *entry, subject []byte, admitted bool) {
 		}
 		// A peer may have several patterns that match; it gets one copy.
 		g := e.groups[first+i]
-		if !slices.ContainsFunc(g.subs, func(o *subscription) bool { return o.conn == s.conn }) {
-			c.join(g, c.receiver(s.conn), s)
+		if !slices.ContainsFunc(g.subs, func(o *subscription) bool { return o.session == s.session }) {
+			c.join(g, c.receiver(s.session), s)
 		}
 	}
 	for _, g := range e.groups[first:] {
@@ -85,21 +85,21 @@ func (c *cache) resolvePeers(e *entry, subject []byte, admitted bool) {
 	}
 }
 
-// routedGroup returns a group of peers, the first of which has the interest s.
+// routedGroup returns a new group for peers, with s as its first subscription.
 func (c *cache) routedGroup(subject []byte, s *subscription, admitted bool) *group {
 	account := c.account.name + " "
-	if s.conn.route.scope.dedicated() {
+	if s.session.route.scope.IsDedicated() {
 		account = ""
 	}
 	n := len("HMSG ") + len(account) + len(subject) + len(" ")
-	g := c.newGroup(2*n, c.receiver(s.conn), s, admitted)
+	g := c.newGroup(2*n, c.receiver(s.session), s, admitted)
 	for _, verb := range [...]string{"HMSG ", "RMSG "} {
 		g.prefix = append(g.prefix, verb...)
 		g.prefix = append(g.prefix, account...)
 		g.prefix = append(g.prefix, subject...)
 		g.prefix = append(g.prefix, ' ')
 	}
-	g.prefix, g.bare = g.prefix[:n:n], g.prefix[n:]
-	g.noHeaders, g.routed = !s.conn.headers.Load(), true
+	g.prefix, g.barePrefix = g.prefix[:n:n], g.prefix[n:]
+	g.noHeaders, g.routed = !s.session.headers.Load(), true
 	return g
 }

@@ -10,24 +10,24 @@ import (
 	"shoal/wire"
 )
 
-// renewRules has the client obey rules that may be those that it obeys already.
+// renewRules is like setRules, but keeps the open responses if allow_responses is unchanged.
 func (c *Client) renewRules(rules *auth.Rules) {
-	before, owes := c.rules.Load(), c.owes.Load()
-	c.obey(rules)
+	before, owes := c.rules.Load(), c.responses.Load()
+	c.setRules(rules)
 	if owes != nil && rules != nil && rules.Responses() != nil && *rules.Responses() == *before.Responses() {
-		c.owes.Store(owes) // what the client was asked it may still answer
+		c.responses.Store(owes)
 	}
 }
 
-// keep reports whether the client may keep a subscription, with what it may receive by it. Otherwise the
-// subscription ends, and the client is told.
-func (c *Client) keep(s *subscription) bool {
+// reauthorize applies the client's permissions to a subscription. If they deny it, reauthorize ends it, sends
+// -ERR and reports false.
+func (c *Client) reauthorize(s *subscription) bool {
 	if c.maySubscribe(s.subject, s.queue) {
-		s.filterBy(c.rules.Load())
+		s.setFilter(c.rules.Load())
 		return true
 	}
 	if c.subs.remove(s) {
-		s.takeOut()
+		s.unindex()
 		c.reportRevoked(s)
 	}
 	return false
@@ -40,24 +40,19 @@ func (c *Client) reportRevoked(s *subscription) {
 	c.SendLine(wire.AppendErr(nil, text))
 }
 
-// obey has the client keep to rules, nil if it may do everything.
-func (c *Client) obey(rules *auth.Rules) {
+// setRules sets the client's permissions. nil allows everything.
+func (c *Client) setRules(rules *auth.Rules) {
 	c.rules.Store(rules)
-	c.owes.Store(nil)
+	c.responses.Store(nil)
 	if rules != nil {
 		if rule := rules.Responses(); rule != nil {
-			c.owes.Store(auth.NewResponses(*rule))
+			c.responses.Store(auth.NewResponses(*rule))
 		}
 	}
 }
 
-// tooManyOfAccount is how clients end that are more than their account may have.
-var tooManyOfAccount = &transport.Ending{Reason: transport.ReasonMaxAccountConnections, Text: wire.TextMaxAccountConnections}
-
-// excludes reports whether n clients are too many.
-func (l *AccountLimits) excludes(n int64) bool {
-	return l.MaxConnections > 0 && n > int64(l.MaxConnections)
-}
+// errAccountFull ends a client that exceeds the connection limit of its account.
+var errAccountFull = &transport.Ending{Reason: transport.ReasonMaxAccountConnections, Text: wire.TextMaxAccountConnections}
 
 // maySubscribe reports whether the client has the permission to subscribe.
 func (c *Client) maySubscribe(subject, queue string) bool {
@@ -65,7 +60,7 @@ func (c *Client) maySubscribe(subject, queue string) bool {
 	return rules == nil || rules.MaySubscribe(subject, queue)
 }
 
-// refusedSubscription is what a client is told that may not subscribe.
+// refusedSubscription returns the error text for a denied subscription.
 func refusedSubscription(subject, queue string) string {
 	text := fmt.Sprintf("%s%q", wire.TextPermissionSubscribe, subject)
 	if queue != "" {
@@ -74,8 +69,9 @@ func refusedSubscription(subject, queue string) string {
 	return text
 }
 
-// exports reports whether the other side may have what it is interested in.
-func (r *Route) exports(rules *auth.Rules, subject string) bool {
+// checkExport reports whether the route permissions accept the peer's interest in subject, and logs a
+// refusal.
+func (r *Route) checkExport(rules *auth.Rules, subject string) bool {
 	if rules == nil || rules.MaySubscribe(subject, "") {
 		return true
 	}
@@ -83,9 +79,9 @@ func (r *Route) exports(rules *auth.Rules, subject string) bool {
 	return false
 }
 
-// keeps reports whether a peer must not get messages on a subject although its interest matches it.
-func (s *subscription) keeps(subject []byte) bool {
-	x := s.special.Load()
+// isFiltered reports whether the route permissions deny a subject that matches a peer's interest.
+func (s *subscription) isFiltered(subject []byte) bool {
+	x := s.extras.Load()
 	return x != nil && x.filter.Denies(string(subject))
 }
 
@@ -96,27 +92,28 @@ func (c *Client) Identity() *auth.Identity { return c.identity.Load() }
 // nil resets a client that has sent nothing to the global account, without restrictions. The caller blocks
 // reloads, or runs within one.
 func (c *Client) Login(id *auth.Identity) error {
-	a, rules := c.broker.accounts.of(id)
+	a, rules := c.broker.accounts.forIdentity(id)
 	if a == nil {
 		err := fmt.Errorf("user %q belongs to account %q, which does not exist", id.User, id.Account)
 		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization, Err: err}
 	}
-	if old := c.home.Load(); old != a {
-		if n := a.clients.Add(1); id != nil && a.terms.Load().limits.excludes(n) {
+	if old := c.account.Load(); old != a {
+		if n := a.clients.Add(1); id != nil && !a.config.Load().Admits(n) {
 			a.clients.Add(-1)
-			return tooManyOfAccount
+			return errAccountFull
 		}
 		old.clients.Add(-1)
-		c.takeOutAll()
-		c.broker.sessions.moves(c, a)
+		c.unsubscribeAllLocked()
+		c.broker.sessions.moveClient(c, a)
 	}
 	c.identity.Store(id)
-	c.obey(rules)
+	c.setRules(rules)
 	return nil
 }
 
-// of returns the account and the permissions of an identity. The account is nil if it is not configured.
-func (t *accounts) of(id *auth.Identity) (*account, *auth.Rules) {
+// forIdentity returns the account and the permissions of an identity. The account is nil if it is not
+// configured.
+func (t *accounts) forIdentity(id *auth.Identity) (*account, *auth.Rules) {
 	if id == nil {
 		return t.global, nil
 	}
@@ -126,22 +123,22 @@ func (t *accounts) of(id *auth.Identity) (*account, *auth.Rules) {
 	return nil, nil
 }
 
-// RestrictRoutes sets the permissions of all routes. The publish rules select the interest that peers are told.
-// The subscribe rules select the interest of peers that counts. nil allows everything.
+// RestrictRoutes sets the permissions of all routes. The publish rules select the interest that is announced
+// to peers. The subscribe rules select the interest that is accepted from them. nil allows everything.
 func (b *Broker) RestrictRoutes(rules *auth.Rules) {
-	b.accounts.changing.Lock()
-	b.routeRules.Store(rules)
-	for _, r := range b.sessions.allRoutes() {
-		for _, s := range r.subs.all() {
-			switch {
-			case rules == nil || rules.MaySubscribe(s.subject, ""):
-				s.filterBy(rules)
-				s.invalidate()
-			case r.subs.remove(s):
-				s.takeOut()
+	b.reconfigure(func() {
+		b.routeRules.Store(rules)
+		for _, r := range b.sessions.allRoutes() {
+			for _, s := range r.subs.all() {
+				switch {
+				case rules == nil || rules.MaySubscribe(s.subject, ""):
+					s.setFilter(rules)
+					s.invalidate()
+				case r.subs.remove(s):
+					s.unindex()
+				}
 			}
 		}
-	}
-	b.accounts.changing.Unlock()
-	b.interest.restrict(b.Engine, rules)
+	})
+	b.interest.Restrict(rules)
 }

@@ -7,40 +7,43 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shoal/node/pubsub/counters"
+	"shoal/node/pubsub/msgtrace"
 	"shoal/node/transport"
 	"shoal/wire"
 )
 
-// publisher is what a reader needs to carry out operations.
+// publisher holds the parser, the cache and the batch of one reader.
 type publisher struct {
 	parser wire.Parser
 	batch  batch
 	cache  cache
 
-	consumed       int          // bytes parsed in this batch
-	msgs, bytes    uint64       // received in this batch, not yet published
-	fanOut, size   counts       // likewise, for the tally
-	active         bool         // an operation came that shows the client to be alive
-	interrupt      func() error // to be called before what follows the operation is parsed
-	picks          []*group     // of the current message
-	chosen         []*group     // memory for picks
-	peers          []*group     // that get the current message
-	unserved       [][]byte     // queue groups named by a peer that have no member here
-	traced         *tracing     // of the current message, nil for all but a few
-	clients        []*group     // memory for picks of a message that is traced
-	tail, stripped []byte
-	shown          []byte // the subject that clients are to see instead of that of the message
-	line           []byte // memory for what precedes the tail, if that is not the same every time
+	consumed           int              // bytes parsed in this batch
+	msgs, bytes        uint64           // received in this batch, not yet in the statistics
+	fanOut             counters.Samples // receivers per message, not yet in the statistics
+	sawActivity        bool             // an operation has shown that the other side is alive
+	afterOp            func() error     // see Session.AfterOperation
+	picks              []*group         // the receivers of the current message
+	chosen             []*group         // backs picks
+	peers              []*group         // peers whose line for the current message may name queue groups
+	unserved           [][]byte         // queue groups named by a peer that have no member here
+	trace              *msgtrace.Trace  // the trace of the current message, usually nil
+	clients            []*group         // backs picks for a traced message
+	original, stripped form
+	tail               []byte // backs original.tail if it has to be rebuilt
+	pushedSubject      []byte // the original subject of a pushed message, or nil
+	line               []byte // backs a prefix with queue names
 }
 
-func (b *Broker) newWork(c *Session) *publisher {
-	w, ok := b.works.Get().(*publisher)
+func (b *Broker) newPublisher(c *Session) *publisher {
+	p, ok := b.publishers.Get().(*publisher)
 	if !ok {
-		w = new(publisher)
+		p = new(publisher)
 	}
-	w.batch.init(c)
-	w.cache.init(c, &w.batch)
-	return w
+	p.batch.init(c)
+	p.cache.init(c, &p.batch)
+	return p
 }
 
 // Serve runs handshake, which may be nil, and then reads the connection until it ends. It may return earlier and
@@ -48,11 +51,11 @@ func (b *Broker) newWork(c *Session) *publisher {
 func (c *Session) Serve(handshake func() error) {
 	if handshake != nil {
 		if err := c.guard(handshake); err != nil {
-			c.conclude(err)
+			c.teardown(err)
 			return
 		}
 	}
-	c.early = len(c.Unread()) > 0
+	c.hasInput = len(c.Unread()) > 0
 	c.serve()
 }
 
@@ -68,44 +71,44 @@ func (c *Session) serve() {
 		c.leaveDelivery()
 		c.unregister()
 		take(c.Hijack())
-	} else if err == errRested {
+	} else if err == errYield {
 		c.broker.Engine.Goroutines.Go(c.serve)
 	} else if d := c.pendingDetach(); d != nil && (err == c.Ending() || errors.Is(err, os.ErrDeadlineExceeded)) {
 		c.detach(d)
 	} else {
-		c.conclude(err)
+		c.teardown(err)
 	}
 }
 
 func (c *Session) readAll() error {
 	for !c.yield {
-		if c.early {
-			c.early = false
+		if c.hasInput {
+			c.hasInput = false
 		} else if err := c.Fill(c.want()); err == transport.ErrWoken {
 			break
 		} else if err != nil {
 			return err
 		}
-		if err := c.carryOut(); err != nil {
+		if err := c.execute(); err != nil {
 			return err
 		}
 	}
 	c.yield = false
-	return errRested
+	return errYield
 }
 
 // Reply adds a line to the batch, for the session's own connection. Only [Handler.Handle] may call it.
-func (c *Session) Reply(line []byte) { c.current.batch.reply(line) }
+func (c *Session) Reply(line []byte) { c.active.batch.reply(line) }
 
 // Flush sends everything that the batch has produced so far. Only [Handler.Handle] may call it.
 func (c *Session) Flush() {
-	c.count(c.current)
-	c.current.batch.flush()
+	c.count(c.active)
+	c.active.batch.flush()
 }
 
 // AfterOperation calls f when the current operation is consumed, before the next is parsed. Only
 // [Handler.Handle] may call it.
-func (c *Session) AfterOperation(f func() error) { c.current.interrupt = f }
+func (c *Session) AfterOperation(f func() error) { c.active.afterOp = f }
 
 // configure sets the limits of the parser.
 func (c *Session) configure(p *wire.Parser) {
@@ -116,19 +119,19 @@ func (c *Session) configure(p *wire.Parser) {
 	}
 }
 
-// carryOut carries out what was read, as one batch.
-func (c *Session) carryOut() error {
+// execute runs all complete operations in the unread bytes as one batch.
+func (c *Session) execute() error {
 	if err := c.handler.Inspect(c.Unread()); err != nil {
 		return err
 	}
 	defer c.batches.leave(c.batches.enter())
-	w := c.resume()
+	p := c.resume()
 	if !c.isRoute {
-		c.follow(w)
+		c.syncAccount(p)
 	}
 	tracing := c.broker.Engine.Tracing()
 	for b := c.Unread(); len(b) > 0; b = c.Unread() {
-		n, err := w.parser.Next(b)
+		n, err := p.parser.Next(b)
 		if err != nil {
 			return err
 		}
@@ -136,147 +139,145 @@ func (c *Session) carryOut() error {
 			break
 		}
 		if tracing {
-			c.traceIn(&w.parser.Op)
+			c.logReceived(&p.parser.Op)
 		}
 		if c.isRoute {
-			err = c.route.handle(w, &w.parser.Op)
+			err = c.route.handle(p, &p.parser.Op)
 		} else {
-			err = c.client.handle(w, &w.parser.Op)
+			err = c.client.handle(p, &p.parser.Op)
 		}
 		if err != nil {
 			return err
 		}
 		c.Advance(n)
-		w.consumed += n
-		if f := w.interrupt; f != nil {
-			w.interrupt = nil
+		p.consumed += n
+		if f := p.afterOp; f != nil {
+			p.afterOp = nil
 			if err := f(); err != nil {
 				return err
 			}
 		}
-		if w.batch.full {
-			c.finish(w)
-			if e := c.Ending(); e != nil && !c.hearing {
+		if p.batch.full {
+			c.finish(p)
+			if e := c.Ending(); e != nil && !c.draining {
 				return e // a long batch must not hold up a shutdown
 			}
 		}
 	}
-	c.finish(w)
+	c.finish(p)
 	return nil
 }
 
-// follow has the reader of a client publish in the account of that, which a reload may have changed.
-func (c *Session) follow(w *publisher) {
-	if home := c.home.Load(); home != w.cache.account {
-		w.cache.enter(home)
-		c.configure(&w.parser)
+// syncAccount points the publisher at the client's account, which a reload may have changed.
+func (c *Session) syncAccount(p *publisher) {
+	if a := c.account.Load(); a != p.cache.account {
+		p.cache.useAccount(a)
+		c.configure(&p.parser)
 	}
 }
 
-// release ends the work of the reader.
+// release ends the batch and returns the publisher to the pool.
 func (c *Session) release() {
-	if w := c.current; w != nil {
-		c.finish(w)
-		w.cache.forget()
-		c.current = nil
-		c.broker.works.Put(w)
+	if p := c.active; p != nil {
+		c.finish(p)
+		p.cache.reset()
+		c.active = nil
+		c.broker.publishers.Put(p)
 	}
 }
 
 // reader is the part of a session that belongs to its reading goroutine.
 type reader struct {
-	current  *publisher                // nil while the reader waits
-	idle     atomic.Pointer[publisher] // parked while the reader waits; the goroutine that takes it owns it
-	restedAt int64                     // lastIn at the last rest; belongs to the ping alarm
+	active   *publisher                // nil while the reader waits
+	parked   atomic.Pointer[publisher] // holds the publisher while the reader waits; the goroutine that takes it owns it
+	shrunkAt int64                     // lastActive at the last shrink; belongs to the ping alarm
 	noEcho   bool                      // the session does not get its own messages
-	hearing  bool                      // input is still executed although the session ends
-	early    bool                      // there are unread bytes from before the reader started
+	draining bool                      // input is still executed although the session ends
+	hasInput bool                      // there are unread bytes from before the reader started
 	yield    bool                      // the handshake is over, so a new goroutine with a small stack takes over
 }
 
-// errRested is what a reader returns that leaves its connection to a fresh goroutine, whose stack
-// is small. Most connections wait most of the time; what their stacks have grown to while there was
-// something to do would be their largest part.
-var errRested = errors.New("pubsub: the reader rests")
+// errYield hands the connection to a new goroutine with a small stack. Most connections are idle most of the
+// time, and a grown stack would be their largest cost.
+var errYield = errors.New("pubsub: the reader yields")
 
-// rest takes from a connection that has fallen silent what its reader has gathered: the cache, and
-// the stack that has grown while there was something to do. It does nothing unless something came
-// since the last time.
-func (c *Session) rest() {
-	if w := c.idle.Swap(nil); w != nil {
-		w.cache.forget()
+// shrink frees the cache and the grown stack of an idle reader. It wakes the reader only if there was input
+// since the last call.
+func (c *Session) shrink() {
+	if p := c.parked.Swap(nil); p != nil {
+		p.cache.reset()
 	}
-	if last := c.lastIn.Load(); last != c.restedAt {
-		c.restedAt = last
+	if last := c.lastActive.Load(); last != c.shrunkAt {
+		c.shrunkAt = last
 		c.Wake()
 	}
 }
 
-// resume returns what the reader needs to go on after it has waited.
+// resume returns the reader's publisher: the active one, the parked one, or one from the pool.
 func (c *Session) resume() *publisher {
-	w := c.current
-	if w == nil {
-		w = c.idle.Swap(nil)
+	p := c.active
+	if p == nil {
+		p = c.parked.Swap(nil)
 	}
-	if w == nil {
-		w = c.broker.newWork(c)
+	if p == nil {
+		p = c.broker.newPublisher(c)
 	}
-	if c.current == nil {
-		w.parser.Reset()
-		c.current = w
+	if c.active == nil {
+		p.parser.Reset()
+		c.active = p
 	}
-	c.configure(&w.parser) // a reload may have come since the last batch
-	return w
+	c.configure(&p.parser) // a reload may have come since the last batch
+	return p
 }
 
-// pause is called before the reader waits.
-func (c *Session) pause() {
-	w := c.current
-	if w == nil {
+// park sets the publisher aside before the reader waits. A publisher with an empty cache returns to the pool.
+func (c *Session) park() {
+	p := c.active
+	if p == nil {
 		return
 	}
-	c.current = nil
-	if w.cache.bytes > 0 {
-		c.idle.Store(w)
+	c.active = nil
+	if p.cache.bytes > 0 {
+		c.parked.Store(p)
 	} else {
-		c.broker.works.Put(w)
+		c.broker.publishers.Put(p)
 	}
 }
 
-// finish ends a batch: everything is sent and counted, and if a receiver cannot follow, the reader
-// waits a little before it takes more from its own client.
-func (c *Session) finish(w *publisher) {
+// finish ends a batch: it counts and sends all messages. If a receiver is congested, it pauses the reader
+// briefly.
+func (c *Session) finish(p *publisher) {
 	now := time.Now().UnixNano()
-	w.batch.sender.Stamp(now)
-	c.count(w)
-	w.batch.flush()
-	w.cache.flushed()
-	if w.active {
-		c.lastIn.Store(now)
-		w.active = false
+	p.batch.sender.Stamp(now)
+	c.count(p)
+	p.batch.flush()
+	p.cache.endBatch()
+	if p.sawActivity {
+		c.lastActive.Store(now)
+		p.sawActivity = false
 	}
-	w.batch.sender.Finish(w.consumed, w.batch.routed)
-	w.consumed, w.batch.routed = 0, 0
+	p.batch.sender.Finish(p.consumed, p.batch.routed)
+	p.consumed, p.batch.routed = 0, 0
 }
 
 // want returns the size of the operation that is arriving, or 0 if that is unknown.
 func (c *Session) want() int {
-	if c.current == nil {
+	if c.active == nil {
 		return 0
 	}
-	return c.current.parser.Want()
+	return c.active.parser.Want()
 }
 
 // owner receives the callbacks of the transport. It keeps them out of the session's exported methods.
 type owner struct{ c *Session }
 
-func (o owner) Idle() { o.c.pause() }
+func (o owner) Idle() { o.c.park() }
 
-func (o owner) Sending(b []byte) { o.c.traceOut(b) }
+func (o owner) Sending(b []byte) { o.c.logSent(b) }
 
 func (o owner) Silent() { o.c.EndStale(o.c.End, nil) }
 
 func (o owner) Slow() {
 	o.c.broker.slowConsumers.count(o.c)
-	o.c.home.Load().slowConsumers.Add(1)
+	o.c.account.Load().slowConsumers.Add(1)
 }

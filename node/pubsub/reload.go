@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"shoal/node/auth"
+	"shoal/node/pubsub/accountconf"
 	"shoal/node/transport"
 )
 
@@ -17,36 +18,35 @@ func (b *Broker) Reload(o Options, review func(*Review)) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
-	compiled, err := t.compile(&o)
+	compiled, err := accountconf.Compile(o.Accounts, o.SystemAccount, o.ClusterName)
 	if err != nil {
 		return err
 	}
-	imports := func(o AccountOptions) []Import { return o.Imports }
 	r := Review{
 		clients:    make(map[*account]int64),
-		newImports: !reflect.DeepEqual(byAccount(old.Accounts, imports), byAccount(o.Accounts, imports)),
+		newImports: !reflect.DeepEqual(importsByAccount(old.Accounts), importsByAccount(o.Accounts)),
 	}
 
-	t.changing.Lock()
-	b.setOptions(&o)
-	t.configure(compiled)
-	review(&r)
-	if r.newImports {
-		for _, l := range b.sessions.allLocals() {
-			for _, s := range l.session.subs.all() {
-				s.reshadow()
+	b.reconfigure(func() {
+		b.setOptions(&o)
+		t.configure(compiled)
+		review(&r)
+		if r.newImports {
+			for _, l := range b.sessions.allLocals() {
+				for _, s := range l.session.subs.all() {
+					s.updateShadows()
+				}
 			}
 		}
-	}
-	// This announces the new interest, before any client publishes in its new account.
-	b.interest.withdrawQueues(b.Engine, b.isWithdrawn)
-	for _, m := range r.moves {
-		m.begin()
-	}
-	for _, a := range t.all() {
-		a.index.Invalidate(">") // readers cache permissions and mappings
-	}
-	t.changing.Unlock()
+		// This announces the new interest, before any client publishes in its new account.
+		b.interest.WithdrawQueues(b.isWithdrawn)
+		for _, m := range r.moves {
+			m.begin()
+		}
+		for _, a := range t.all() {
+			a.index.Invalidate(">") // readers cache permissions and mappings
+		}
+	})
 
 	b.finishMoves(r.moves)
 	return nil
@@ -62,46 +62,45 @@ type Review struct {
 // Renew gives a client a new identity, or nil for none. The client moves to that account with the subscriptions
 // that it may keep. If the account is gone or full, Renew ends the client and reports false.
 func (r *Review) Renew(c *Client, id *auth.Identity) bool {
-	home, rules := c.broker.accounts.of(id)
-	if home == nil {
+	a, rules := c.broker.accounts.forIdentity(id)
+	if a == nil {
 		c.End(&transport.Ending{Reason: transport.ReasonCredentialsRevoked})
 		return false
 	}
 	c.identity.Store(id)
 	c.renewRules(rules)
-	return r.admit(c, home)
+	return r.admit(c, a)
 }
 
 // Keep is Renew for a client that keeps its identity and its account.
-func (r *Review) Keep(c *Client) bool { return r.admit(c, c.home.Load()) }
+func (r *Review) Keep(c *Client) bool { return r.admit(c, c.account.Load()) }
 
-func (r *Review) admit(c *Client, home *account) bool {
-	if r.clients[home]++; home.terms.Load().limits.excludes(r.clients[home]) {
-		c.End(tooManyOfAccount)
+func (r *Review) admit(c *Client, a *account) bool {
+	if r.clients[a]++; !a.config.Load().Admits(r.clients[a]) {
+		c.End(errAccountFull)
 		return false
 	}
-	moving := home != c.home.Load()
+	moving := a != c.account.Load()
 	if moving {
-		r.moves = append(r.moves, move{c, home})
+		r.moves = append(r.moves, move{c, a})
 	}
 	for _, s := range c.subs.all() {
 		switch {
-		case !c.keep(s):
+		case !c.reauthorize(s):
 		case moving:
-			s.join(home)
+			s.beginMove(a)
 		case r.newImports:
-			s.reshadow()
+			s.updateShadows()
 		}
 	}
 	return true
 }
 
-// byAccount returns what is configured of each account that has something of it.
-func byAccount[T any](list []AccountOptions, of func(AccountOptions) []T) map[string][]T {
-	m := make(map[string][]T)
+func importsByAccount(list []AccountOptions) map[string][]Import {
+	m := make(map[string][]Import)
 	for _, o := range list {
-		if v := of(o); len(v) > 0 {
-			m[o.Name] = v
+		if len(o.Imports) > 0 {
+			m[o.Name] = o.Imports
 		}
 	}
 	return m

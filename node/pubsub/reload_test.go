@@ -30,7 +30,7 @@ func TestReloadFreesOldAccounts(t *testing.T) {
 	}})
 	p, _ := dial(t, b, `CONNECT {"verbose":false,"user":"B"}`+"\r\nSUB in.> 1\r\n"+strings.Repeat("PUB x 0\r\n\r\nPUB ask r 0\r\n\r\n", 2))
 	p.Sync()
-	old := weak.Make(b.accounts.get("B").terms.Load())
+	old := weak.Make(b.accounts.get("B").config.Load())
 	reload(t, b, func(*Options) {})
 	wiretest.Eventually(t, "the old configuration is freed", func() bool {
 		runtime.GC()

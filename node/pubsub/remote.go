@@ -3,13 +3,13 @@ package pubsub
 import (
 	"slices"
 
+	"shoal/node/pubsub/interest"
 	"shoal/node/transport"
 	"shoal/subjects"
 	"shoal/wire"
 )
 
-// remoteSID names the interest that an operation is about, as no other interest of that peer is named.
-// Subjects and names of queue groups contain no blank.
+// remoteSID returns a key for the interest in op that is unique per peer. Its parts contain no spaces.
 func remoteSID(op *wire.Op) string {
 	if len(op.Origin) == 0 && len(op.Queue) == 0 && string(op.Account) == GlobalAccount {
 		return string(op.Subject)
@@ -17,20 +17,20 @@ func remoteSID(op *wire.Op) string {
 	return string(op.Subject) + " " + string(op.Queue) + " " + string(op.Origin) + " " + string(op.Account)
 }
 
-// accountOf returns the account that an operation is about. The interest of accounts that the node does
-// not have is remembered too, for they may be configured later.
+// accountOf returns the account of an operation, or nil if there are too many accounts. It creates unknown
+// accounts, because a reload may configure them later.
 func (r *Route) accountOf(op *wire.Op) *account {
 	if a := r.lastAccount; a != nil && a.name == string(op.Account) {
 		return a
 	}
-	a := r.broker.accounts.obtainForPeer(string(op.Account))
+	a := r.broker.accounts.getOrCreateForPeer(string(op.Account))
 	if a != nil {
 		r.lastAccount = a
 	}
 	return a
 }
 
-// addInterest carries out RS+ and LS+.
+// addInterest executes RS+ and LS+.
 func (r *Route) addInterest(op *wire.Op) {
 	account := r.accountOf(op)
 	if account == nil {
@@ -38,7 +38,7 @@ func (r *Route) addInterest(op *wire.Op) {
 	}
 	subject := string(op.Subject)
 	if !subjects.Valid(subject) {
-		// The reference answers with an error, but would itself close a route that sends one.
+		// Send no error. nats-server does, but it also closes a route that sends it one.
 		return
 	}
 	sid := remoteSID(op)
@@ -46,18 +46,17 @@ func (r *Route) addInterest(op *wire.Op) {
 		s.weight.Store(int32(op.Max))
 		return
 	}
-	changing := &r.broker.accounts.changing
-	changing.RLock()
-	defer changing.RUnlock()
+	r.broker.BlockReload()
+	defer r.broker.UnblockReload()
 	rules := r.broker.routeRules.Load()
-	if !r.exports(rules, subject) {
+	if !r.checkExport(rules, subject) {
 		return
 	}
 	if sid == subject {
 		sid = subject // shares the memory
 	}
 	s := &subscription{
-		conn:    &r.Session,
+		session: &r.Session,
 		subject: subject,
 		queue:   string(op.Queue),
 		sid:     sid,
@@ -65,82 +64,81 @@ func (r *Route) addInterest(op *wire.Op) {
 	}
 	s.account.Store(account)
 	s.weight.Store(int32(op.Max))
-	s.filterBy(rules)
+	s.setFilter(rules)
 	account.index.Insert(s.subject, s.queue, s)
-	r.subs.add(s) // last, for it is what Routes counts: what is counted gets messages
+	r.subs.add(s) // last, so that a subscription in the statistics already gets messages
 }
 
-// removeInterest carries out RS- and LS-.
+// removeInterest executes RS- and LS-.
 func (r *Route) removeInterest(op *wire.Op) {
 	if s := r.subs.get([]byte(remoteSID(op))); s != nil {
 		r.endSubscription(s)
 		if b := r.broker; s.queue != "" && b.draining.Load() {
-			b.interest.reconsider(b.Engine, topicKey{s.account.Load(), s.subject, s.queue}, b.hasMembersElsewhere)
+			b.interest.WithdrawQueue(s.account.Load().topic(s.subject, s.queue), b.hasMembersElsewhere)
 		}
 	}
 }
 
-// hasMembersElsewhere reports whether a queue group has members at a peer that does not leave.
-func (b *Broker) hasMembersElsewhere(key topicKey) bool {
+// hasMembersElsewhere reports whether a queue group has members on a peer that is not leaving.
+func (b *Broker) hasMembersElsewhere(key interest.Topic) bool {
 	sid := []byte(remoteSID(&wire.Op{
-		Account: []byte(key.account.name),
-		Subject: []byte(key.subject),
-		Queue:   []byte(key.queue),
+		Account: []byte(key.Account.Value()),
+		Subject: []byte(key.Subject),
+		Queue:   []byte(key.Queue),
 	}))
 	for _, r := range b.sessions.allRoutes() {
-		if r.joined.Load() && !r.avoid.has(PenaltyLeaving) && r.subs.has(sid) {
+		if r.joined.Load() && !r.penalties.has(PenaltyLeaving) && r.subs.has(sid) {
 			return true
 		}
 	}
 	return false
 }
 
-// deliver carries out RMSG, HMSG and LMSG: the message goes to all subscriptions of clients that are
-// in no queue group, and to one member of each group that the sender has chosen.
-func (r *Route) deliver(w *publisher, op *wire.Op) {
-	w.msgs++
-	w.bytes += uint64(len(op.Payload))
+// deliver executes RMSG, HMSG and LMSG. The message goes to all plain subscriptions of clients, and to one
+// member of each queue group that the peer names.
+func (r *Route) deliver(p *publisher, op *wire.Op) {
+	p.msgs++
+	p.bytes += uint64(len(op.Payload))
 	account := r.accountOf(op)
 	if account == nil {
 		return
 	}
-	w.cache.enter(account)
-	w.cache.routed.inMsgs++
-	w.cache.routed.inBytes += uint64(len(op.Payload))
-	w.unserved = w.unserved[:0]
-	e := w.cache.lookup(op.Subject)
+	p.cache.useAccount(account)
+	p.cache.routed.InMsgs++
+	p.cache.routed.InBytes += uint64(len(op.Payload))
+	p.unserved = p.unserved[:0]
+	e := p.cache.lookup(op.Subject)
 	if reply, subject, ok := unpackPush(op.Reply); ok {
-		w.deliverPushed(e, op, reply, subject)
+		p.deliverPushed(e, op, reply, subject)
 	} else {
-		w.deliver(e, op)
+		p.deliver(e, op)
 	}
-	replies := e.detour != nil && e.detour.reply // e may be used again for another subject
-	if len(w.unserved) > 0 {
-		r.bounce(w, op)
+	replies := e.forwarding != nil && e.forwarding.reply // e may be reused for another subject
+	if len(p.unserved) > 0 {
+		r.bounce(p, op)
 	}
 	if replies {
-		w.answer(op)
+		p.forwardResponse(op)
 	}
 }
 
-// bounce sends a message on that was meant for queue groups which have lost their last member on
-// this node since it was sent. It is the only case in which a message takes a second hop. It goes
-// to another peer with a member, or back to the one it came from, if nobody else has any.
+// bounce forwards a message for queue groups that lost their last local member while it was in flight. This
+// is the only case in which a message takes a second hop. It goes to another peer with a member, or else back
+// to its sender.
 //
-// Peers who see the group as this node's again would send the message back, for ever. So they are
-// told first that it is not.
-func (r *Route) bounce(w *publisher, op *wire.Op) {
+// The lost interest is announced first. Otherwise the peer would keep returning the message.
+func (r *Route) bounce(p *publisher, op *wire.Op) {
 	b := r.broker
-	w.batch.flushPart()
-	b.interest.announce(b.Engine)
-	w.cache.index.Match(op.Subject, &w.cache.result)
+	p.batch.flushPart()
+	b.interest.Announce()
+	p.cache.index.Match(op.Subject, &p.cache.result)
 	type share struct {
 		to     *Session
 		queues [][]byte
 	}
 	var shares []share
-	for _, name := range w.unserved {
-		to := r.alternative(w.cache.result.Members(string(name)), op.Subject)
+	for _, name := range p.unserved {
+		to := r.bounceTarget(p.cache.result.Members(string(name)), op.Subject)
 		if to == nil {
 			continue
 		}
@@ -154,7 +152,7 @@ func (r *Route) bounce(w *publisher, op *wire.Op) {
 	for _, s := range shares {
 		again := *op
 		again.Verb, again.Origin, again.Queues = wire.RMsg, nil, s.queues
-		if s.to.route.scope.dedicated() {
+		if s.to.route.scope.IsDedicated() {
 			again.Account = nil
 		}
 		if op.HasHeaders() && op.HeaderLen > 0 {
@@ -164,7 +162,7 @@ func (r *Route) bounce(w *publisher, op *wire.Op) {
 				again.Payload = op.Payload[op.HeaderLen:]
 			}
 		}
-		w.cache.routed.sent(1, len(again.Payload))
+		p.cache.routed.Sent(1, len(again.Payload))
 		var buf transport.Buffer
 		buf.AddMessage(b.Engine, again.Append(nil), nil, len(again.Payload))
 		s.to.Send(&buf)
@@ -172,12 +170,11 @@ func (r *Route) bounce(w *publisher, op *wire.Op) {
 	}
 }
 
-// alternative returns the peer to which a message for a queue group with these members is to be passed on,
-// nil if there is none.
-func (r *Route) alternative(members []*subscription, subject []byte) (to *Session) {
+// bounceTarget returns a peer that has one of the members, preferably not r. It returns nil if there is none.
+func (r *Route) bounceTarget(members []*subscription, subject []byte) (to *Session) {
 	for _, s := range members {
-		if s.conn.isRoute && !s.keeps(subject) && (to == nil || to == &r.Session) {
-			to = s.conn
+		if s.session.isRoute && !s.isFiltered(subject) && (to == nil || to == &r.Session) {
+			to = s.session
 		}
 	}
 	return to

@@ -7,30 +7,30 @@ import (
 	"shoal/wire"
 )
 
-// requestInfoHeader names the header that tells a service who asks. Services trust it, so one that a
-// client has sent itself does not get there.
+// requestInfoHeader identifies the requester to a service. Services trust it, so it replaces any such header
+// from the client.
 const requestInfoHeader = "Nats-Request-Info"
 
-// requestInfo is what a service is told of a request that comes from another account.
+// requestInfo is the value of requestInfoHeader.
 type requestInfo struct {
 	Account string        `json:"acc"`
-	Through string        `json:"svc,omitempty"` // the account that has handed it on, if that is another
+	Through string        `json:"svc,omitempty"` // the forwarding account, if it differs
 	RTT     time.Duration `json:"rtt,omitempty"`
 }
 
-// introduce gives a request that is about to leave the current account the header that tells of it.
-func (w *publisher) introduce(request *wire.Op) {
-	c := w.cache.self.client
+// addRequestInfo sets requestInfoHeader on a client's request that leaves the current account.
+func (p *publisher) addRequestInfo(request *wire.Op) {
+	c := p.cache.self.client
 	if c == nil || c.broker.options().NoHeaders {
 		return
 	}
-	info := requestInfo{Account: c.home.Load().name, RTT: c.liveness.roundTrip()}
-	if name := w.cache.account.name; name != info.Account {
+	info := requestInfo{Account: c.account.Load().name, RTT: c.liveness.roundTrip()}
+	if name := p.cache.account.name; name != info.Account {
 		info.Through = name
 	}
 	value, err := json.Marshal(info)
 	if err != nil {
-		panic(err) // strings and a number always are JSON
+		panic(err) // strings and numbers always encode
 	}
-	setHeader(request, requestInfoHeader, string(value))
+	request.SetHeader(requestInfoHeader, string(value))
 }

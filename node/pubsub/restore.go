@@ -6,8 +6,10 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+	"unique"
 
 	"shoal/node/auth"
+	"shoal/node/pubsub/interest"
 	"shoal/node/transport"
 )
 
@@ -20,13 +22,13 @@ func (c *Client) Restore(b *Broker, nc net.Conn, h Handler, s ClientState, id *a
 	if err := s.Validate(); err != nil {
 		return err
 	}
-	a, rules := b.accounts.of(id)
+	a, rules := b.accounts.forIdentity(id)
 	if a == nil {
 		return invalidState("Account %q is not configured", id.Account)
 	}
-	if n := a.clients.Add(1); id != nil && a.terms.Load().limits.excludes(n) {
+	if n := a.clients.Add(1); id != nil && !a.config.Load().Admits(n) {
 		a.clients.Add(-1)
-		return fmt.Errorf("pubsub: Account %q is full: %w", a.name, tooManyOfAccount)
+		return fmt.Errorf("pubsub: Account %q is full: %w", a.name, errAccountFull)
 	}
 	c.client = c
 	if err := c.restore(b, nc, h, &s.SessionState, a, &b.limits.client); err != nil {
@@ -34,10 +36,10 @@ func (c *Client) Restore(b *Broker, nc net.Conn, h Handler, s ClientState, id *a
 		return err
 	}
 	c.connected, c.verbose, c.pedantic, c.wantsNoResponders, c.noEcho = s.Connected, s.Verbose, s.Pedantic, s.NoResponders, s.NoEcho
-	c.avoid.set(PenaltyLeaving, b.draining.Load())
+	c.penalties.set(PenaltyLeaving, b.draining.Load())
 	c.identity.Store(id)
-	c.obey(rules)
-	if r := c.owes.Load(); r != nil {
+	c.setRules(rules)
+	if r := c.responses.Load(); r != nil {
 		for _, v := range s.Responses {
 			r.Restore(string(v.Subject), v.Left, v.Expires, time.Now())
 		}
@@ -46,12 +48,12 @@ func (c *Client) Restore(b *Broker, nc net.Conn, h Handler, s ClientState, id *a
 	for _, v := range s.Subscriptions {
 		if sub := c.restoreSubscription(&v, a, rules); c.maySubscribe(sub.subject, sub.queue) {
 			c.subs.add(sub)
-			a.insert(sub)
+			a.subscribe(sub)
 		} else {
 			c.reportRevoked(sub)
 		}
 	}
-	b.interest.announce(b.Engine)
+	b.interest.Announce()
 	return nil
 }
 
@@ -72,17 +74,21 @@ func (r *Route) Restore(b *Broker, nc net.Conn, h Handler, s RouteState) error {
 		return err
 	}
 	r.scope, r.trusted = s.Scope, true
-	r.avoid.set(s.Penalties&^PenaltySilent, true) // the next message for a queue group detects silence again
-	r.vigil.init(r)
+	r.penalties.set(s.Penalties&^PenaltySilent, true) // the next message for a queue group detects silence again
+	r.watch.init(r)
 	r.joined.Store(true)
-	b.interest.attach(r, s.Announced) // first, so that no message overtakes the interest in its reply
+	known := make(map[interest.Topic]int, len(s.Announced))
+	for _, v := range s.Announced {
+		known[interest.Topic{Account: unique.Make(string(v.Account)), Subject: string(v.Subject), Queue: string(v.Queue)}] = v.Weight
+	}
+	b.interest.Attach(&r.Conn, r.scope, known) // first, so that no message overtakes the interest in its reply
 
 	b.BlockReload()
 	defer b.UnblockReload()
 	b.sessions.addRoute(r)
 	rules := b.routeRules.Load()
 	for _, v := range s.Subscriptions {
-		if a := b.accounts.obtainForPeer(string(v.Account)); a != nil && r.exports(rules, string(v.Subject)) {
+		if a := b.accounts.getOrCreateForPeer(string(v.Account)); a != nil && r.checkExport(rules, string(v.Subject)) {
 			sub := r.restoreSubscription(&v, a, rules)
 			a.index.Insert(sub.subject, sub.queue, sub)
 			r.subs.add(sub)
@@ -96,26 +102,26 @@ func (c *Session) restore(b *Broker, nc net.Conn, h Handler, s *SessionState, a 
 		return invalidState("ID %d is in use", s.ID)
 	}
 	c.broker, c.handler = b, h
-	c.home.Store(a)
+	c.account.Store(a)
 	if err := c.Conn.Restore(b.Engine, nc, s.State, owner{c}, limits); err != nil {
 		b.sessions.releaseID(s.ID)
 		return err
 	}
 	c.remote.Store(new(s.Peer))
 	c.headers.Store(s.Headers)
-	c.lastIn.Store(s.LastActive)
+	c.lastActive.Store(s.LastActive)
 	c.inMsgs.Store(s.InMsgs)
 	c.inBytes.Store(s.InBytes)
-	c.liveness = liveness{out: s.PingsOut, sent: s.LastPing, open: s.AwaitsPong, rtt: s.RTT}
+	c.liveness = liveness{out: s.PingsOut, sent: s.LastPing, awaitsPong: s.AwaitsPong, rtt: s.RTT}
 	return nil
 }
 
 func (c *Session) restoreSubscription(v *SubscriptionState, a *account, rules *auth.Rules) *subscription {
-	s := &subscription{conn: c, subject: string(v.Subject), queue: string(v.Queue), sid: string(v.SID), leaf: v.Leaf}
+	s := &subscription{session: c, subject: string(v.Subject), queue: string(v.Queue), sid: string(v.SID), leaf: v.Leaf}
 	s.account.Store(a)
 	s.delivered.Store(v.Msgs)
 	s.limit.Store(v.Max)
 	s.weight.Store(int32(v.Weight))
-	s.filterBy(rules)
+	s.setFilter(rules)
 	return s
 }

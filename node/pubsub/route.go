@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// MaxRoutedPayload bounds a message that a peer sends, unless this node's own clients may send larger
-	// ones. The peer's limit for clients may be larger than this node's.
+	// MaxRoutedPayload limits a message from a peer, unless local clients may send larger ones. It is high
+	// because the peer may have a higher limit for its clients.
 	MaxRoutedPayload = 64 << 20
-	// noPayload is the limit for whoever is no peer yet: 0 would be none.
-	noPayload = 1
-	// spareHeaders is how many bytes servers may add to a message of a client.
-	spareHeaders = 1 << 20
+	// maxUntrustedPayload applies before a route is trusted. 0 would mean no limit.
+	maxUntrustedPayload = 1
+	// headerAllowance is the number of bytes that servers may add to a client's message.
+	headerAllowance = 1 << 20
 
-	// spareControlLine is how much longer a line of a peer may be, in bytes, than one that a client sends:
-	// the account and all the queue groups in which somebody is to get the message are added to that.
-	spareControlLine = 16 << 20
+	// controlLineAllowance is the number of bytes by which a peer's line may exceed a client's. The peer adds
+	// the account and the names of queue groups.
+	controlLineAllowance = 16 << 20
 
 	// ControlPrefix begins the subjects of the system account on which servers talk to each other. A route passes such
 	// messages to its handler, and clients may not publish there.
@@ -33,19 +33,19 @@ type Route struct {
 
 	scope  Scope       // set before the route joins
 	joined atomic.Bool // the peer gets this broker's interest
-	queued atomic.Bool // a message for a queue group was sent, see vigil
-	vigil  vigil
+	queued atomic.Bool // a message for a queue group was sent, see queueWatch
+	watch  queueWatch
 
 	// These belong to the reader.
 	trusted     bool
-	lastAccount *account // of the last operation
+	lastAccount *account // caches the account of the last operation
 }
 
 // Open sets up a zero Route on nc. [Session.Serve] must follow.
 func (r *Route) Open(b *Broker, nc net.Conn, h Handler) {
 	r.route, r.isRoute = r, true
 	r.open(b, nc, b.sessions.newID(), h, &b.limits.route)
-	r.vigil.init(r)
+	r.watch.init(r)
 	b.sessions.addRoute(r)
 }
 
@@ -59,13 +59,13 @@ func (r *Route) SetPeer(p Peer, headers bool) {
 // Only [Handler.Handle] may call it.
 func (r *Route) Trust() {
 	r.trusted = true
-	r.configureParser(&r.current.parser)
+	r.configureParser(&r.active.parser)
 }
 
 // SetScope limits the route to some accounts. Only [Handler.Handle] may call it, before Join.
 func (r *Route) SetScope(s Scope) {
 	r.scope = s
-	r.configureParser(&r.current.parser)
+	r.configureParser(&r.active.parser)
 }
 
 // Scope returns the accounts that the route is for.
@@ -74,17 +74,17 @@ func (r *Route) Scope() Scope { return r.scope }
 // Join sends the peer all interest of the broker, and from then on every change.
 func (r *Route) Join() {
 	r.joined.Store(true)
-	r.broker.interest.attach(r, nil)
+	r.broker.interest.Attach(&r.Conn, r.scope, nil)
 }
 
 // Resend sends the peer all interest again, except subjects to which skip allows subscribing.
-func (r *Route) Resend(skip *auth.Rules) { r.broker.interest.repeat(r, skip) }
+func (r *Route) Resend(skip *auth.Rules) { r.broker.interest.Resend(&r.Conn, skip) }
 
 // SetPenalty adds or removes a reason for queue groups to prefer members elsewhere.
-func (r *Route) SetPenalty(p Penalty, on bool) { r.avoid.set(p, on) }
+func (r *Route) SetPenalty(p Penalty, on bool) { r.penalties.set(p, on) }
 
 // Watch pings the peer soon if it is silent, and penalizes it until it answers.
-func (r *Route) Watch() { r.vigil.begin() }
+func (r *Route) Watch() { r.watch.start() }
 
 // CheckPing pings the peer, or ends the route if maxOut pings are unanswered. An alarm calls it once per interval.
 func (r *Route) CheckPing(now time.Time, interval time.Duration, maxOut int) {
@@ -93,26 +93,26 @@ func (r *Route) CheckPing(now time.Time, interval time.Duration, maxOut int) {
 
 // Ping sends a ping unless one is unanswered. It does not count towards the limit of CheckPing.
 func (r *Route) Ping(now time.Time) {
-	if r.liveness.ask(now) {
+	if r.liveness.startPing(now) {
 		r.SendLine(pingLine)
 	}
 }
 
 func (r *Route) configureParser(p *wire.Parser) {
 	p.Role, p.Headers, p.DedicatedAccount = wire.FromRoute, true, nil
-	if r.scope.dedicated() {
+	if r.scope.IsDedicated() {
 		p.DedicatedAccount = []byte(r.scope.Account)
 	}
-	p.MaxControlLine, p.MaxPayload = 0, noPayload
+	p.MaxControlLine, p.MaxPayload = 0, maxUntrustedPayload
 	if o := r.broker.options(); r.trusted {
-		p.MaxControlLine = spareControlLine + o.MaxControlLine
-		p.MaxPayload = max(MaxRoutedPayload, o.MaxPayload+spareHeaders)
+		p.MaxControlLine = controlLineAllowance + o.MaxControlLine
+		p.MaxPayload = max(MaxRoutedPayload, o.MaxPayload+headerAllowance)
 	}
 }
 
 // handle executes one operation.
-func (r *Route) handle(w *publisher, op *wire.Op) error {
-	w.active = true
+func (r *Route) handle(p *publisher, op *wire.Op) error {
+	p.sawActivity = true
 	if !r.trusted {
 		return r.handler.Handle(op)
 	}
@@ -122,12 +122,12 @@ func (r *Route) handle(w *publisher, op *wire.Op) error {
 			return r.handler.Handle(op)
 		}
 		if op.HeaderLen > 0 {
-			if a := r.accountOf(op); a != nil && a.wantsTrace(op) {
-				r.deliverTraced(w, a, op)
+			if a := r.accountOf(op); a != nil && a.config.Load().Trace.MayApply(op) {
+				r.deliverTraced(p, a, op)
 				break
 			}
 		}
-		r.deliver(w, op)
+		r.deliver(p, op)
 	case wire.RSub, wire.LSub:
 		r.addInterest(op)
 	case wire.RUnsub, wire.LUnsub:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/pubsub/counters"
 	"shoal/node/transport"
 	"shoal/wire"
 )
@@ -38,23 +39,23 @@ type Session struct {
 	isRoute bool
 	isLocal bool
 
-	visitors visitors
-	batches  visitors // has the reader as its visitor during each batch
-	subs     subscriptions
+	senders gracePeriod
+	batches gracePeriod // the session's own reader, while it executes a batch
+	subs    subscriptions
 
-	home    atomic.Pointer[account]        // a reload may change it, see move; the global one for a route
-	rules   atomic.Pointer[auth.Rules]     // the client's permissions; nil allows everything
-	owes    atomic.Pointer[auth.Responses] // replies that allow_responses permits, or nil
-	headers atomic.Bool                    // the other side understands headers
-	avoid   reluctance
-	remote  atomic.Pointer[Peer] // nil before the other side has introduced itself
+	account   atomic.Pointer[account]        // a reload may change it, see move; the global one for a route
+	rules     atomic.Pointer[auth.Rules]     // the client's permissions; nil allows everything
+	responses atomic.Pointer[auth.Responses] // replies that allow_responses permits, or nil
+	headers   atomic.Bool                    // the other side understands headers
+	penalties penalties
+	remote    atomic.Pointer[Peer] // nil before the other side has introduced itself
 
 	reader
 	detaching       atomic.Pointer[detachRequest]
 	liveness        liveness
-	lastIn          atomic.Int64 // when the last operation came, in Unix nanoseconds
+	lastActive      atomic.Int64 // when the last operation came, in Unix nanoseconds
 	inMsgs, inBytes atomic.Uint64
-	tally           atomic.Pointer[tally] // nil before the first message
+	stats           atomic.Pointer[counters.Reader] // nil before the first message
 }
 
 // Peer is how the other side of a session has introduced itself.
@@ -67,7 +68,7 @@ type Peer struct {
 
 func (c *Session) open(b *Broker, nc net.Conn, id uint64, h Handler, limits *atomic.Pointer[transport.Limits]) {
 	c.broker, c.handler = b, h
-	c.home.Store(b.accounts.global)
+	c.account.Store(b.accounts.global)
 	c.Conn.Open(b.Engine, nc, id, owner{c}, limits)
 }
 
@@ -78,34 +79,33 @@ func (c *Session) peer() Peer {
 	return Peer{}
 }
 
-// endSubscription takes a subscription out of everything. It may be called more than once.
+// endSubscription removes a subscription from the session and from all accounts. It may be called more than
+// once.
 func (c *Session) endSubscription(s *subscription) {
-	changing := &c.broker.accounts.changing
-	changing.RLock()
-	defer changing.RUnlock()
+	c.broker.BlockReload()
+	defer c.broker.UnblockReload()
 	if c.subs.remove(s) {
-		s.takeOut()
+		s.unindex()
 	}
 }
 
 func (c *Session) unsubscribeAll() {
-	changing := &c.broker.accounts.changing
-	changing.RLock()
-	c.takeOutAll()
-	changing.RUnlock()
+	c.broker.BlockReload()
+	c.unsubscribeAllLocked()
+	c.broker.UnblockReload()
 	if !c.isRoute {
-		c.broker.interest.announce(c.broker.Engine)
+		c.broker.interest.Announce()
 	}
 }
 
-// takeOutAll is unsubscribeAll for a caller that holds changing of the accounts, and tells the peers.
-func (c *Session) takeOutAll() {
+// unsubscribeAllLocked ends all subscriptions. The caller holds the reload lock, and announces the change.
+func (c *Session) unsubscribeAllLocked() {
 	for _, s := range c.subs.removeAll() {
-		s.takeOut()
+		s.unindex()
 	}
 }
 
-// LogValue implements [slog.LogValuer]: the attributes by which the log tells connections apart.
+// LogValue implements [slog.LogValuer]. It identifies the connection in the log.
 func (c *Session) LogValue() slog.Value {
 	number := "cid"
 	if c.isRoute {
@@ -118,7 +118,8 @@ func (c *Session) LogValue() slog.Value {
 	return slog.GroupValue(attrs...)
 }
 
-// Log logs something about the connection. What a client can cause as often as it likes is limited.
+// Log logs a message about the connection. Warnings and errors are rate-limited, because clients can cause
+// them at will.
 func (c *Session) Log(level slog.Level, msg string, attrs ...slog.Attr) {
 	l := c.broker.log
 	ctx := context.Background()
@@ -128,7 +129,7 @@ func (c *Session) Log(level slog.Level, msg string, attrs ...slog.Attr) {
 	if level >= slog.LevelWarn {
 		ok, suppressed := c.broker.warnings.Allow(time.Now(), maxWarnings)
 		if suppressed > 0 {
-			l.LogAttrs(ctx, slog.LevelWarn, "Warnings and errors of clients were not logged, there were too many",
+			l.LogAttrs(ctx, slog.LevelWarn, "Too many warnings and errors about clients, some were not logged",
 				slog.Int("number", suppressed))
 		}
 		if !ok {
@@ -138,5 +139,5 @@ func (c *Session) Log(level slog.Level, msg string, attrs ...slog.Attr) {
 	l.LogAttrs(ctx, level, msg, append(attrs, slog.Any("conn", c))...)
 }
 
-// maxWarnings is the number of warnings and errors about connections that are logged in a second.
+// maxWarnings limits the warnings and errors about connections that are logged per second.
 const maxWarnings = 50

@@ -7,27 +7,28 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"shoal/node/pubsub/counters"
 	"shoal/node/transport"
 )
 
-// sessions are the sessions of a broker, and the totals of those that have ended.
+// sessions is the registry of a broker's sessions. It also keeps the totals of closed sessions.
 type sessions struct {
-	left atomic.Uint64 // how many have ended; caches watch it
+	numClosed atomic.Uint64 // counts closed sessions; caches watch it
 
-	mu         sync.Mutex // guards the rest
-	lastID     uint64
-	reserved   map[uint64]bool // IDs of sessions that are about to be added
-	clients    map[uint64]*Client
-	routes     map[uint64]*Route
-	locals     map[*Local]struct{}
-	gone       map[*account]*past
-	goneRoutes past
+	mu           sync.Mutex // guards the rest
+	lastID       uint64
+	reserved     map[uint64]bool // IDs of sessions that are about to be added
+	clients      map[uint64]*Client
+	routes       map[uint64]*Route
+	locals       map[*Local]struct{}
+	closed       map[*account]*counters.Totals
+	closedRoutes counters.Totals
 }
 
 func (t *sessions) init() {
 	t.reserved = make(map[uint64]bool)
 	t.clients, t.routes = make(map[uint64]*Client), make(map[uint64]*Route)
-	t.locals, t.gone = make(map[*Local]struct{}), make(map[*account]*past)
+	t.locals, t.closed = make(map[*Local]struct{}), make(map[*account]*counters.Totals)
 }
 
 // newID reserves an ID that no session has had.
@@ -54,11 +55,11 @@ func (t *sessions) releaseID(id uint64) {
 }
 
 // addTraffic adds the traffic that an account had in another broker to the totals.
-func (t *sessions) addTraffic(a *account, clients, routes traffic) {
+func (t *sessions) addTraffic(a *account, clients, routes counters.Traffic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.past(a).traffic.add(clients)
-	t.goneRoutes.traffic.add(routes)
+	t.closedTotals(a).Traffic.Add(clients)
+	t.closedRoutes.Traffic.Add(routes)
 }
 
 // addClient registers a client. The earlier traffic of a restored client does not count in the totals.
@@ -68,15 +69,15 @@ func (t *sessions) addClient(c *Client) {
 	defer t.mu.Unlock()
 	delete(t.reserved, c.ID)
 	t.clients[c.ID] = c
-	t.past(c.home.Load()).subtract(earlier)
+	t.closedTotals(c.account.Load()).Subtract(earlier)
 }
 
 func (t *sessions) removeClient(c *Client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.clients, c.ID)
-	t.past(c.home.Load()).count(&c.Session)
-	t.left.Add(1)
+	t.closedTotals(c.account.Load()).Count(c.traffic(), c.stats.Load())
+	t.numClosed.Add(1)
 }
 
 // allClients returns the clients, the oldest first.
@@ -103,15 +104,15 @@ func (t *sessions) addRoute(r *Route) {
 	defer t.mu.Unlock()
 	delete(t.reserved, r.ID)
 	t.routes[r.ID] = r
-	t.goneRoutes.subtract(earlier)
+	t.closedRoutes.Subtract(earlier)
 }
 
 func (t *sessions) removeRoute(r *Route) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.routes, r.ID)
-	t.goneRoutes.count(&r.Session)
-	t.left.Add(1)
+	t.closedRoutes.Count(r.traffic(), r.stats.Load())
+	t.numClosed.Add(1)
 }
 
 func (t *sessions) allRoutes() []*Route {
@@ -130,7 +131,7 @@ func (t *sessions) removeLocal(l *Local) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.locals, l)
-	t.left.Add(1)
+	t.numClosed.Add(1)
 }
 
 func (t *sessions) allLocals() []*Local {
@@ -140,58 +141,58 @@ func (t *sessions) allLocals() []*Local {
 }
 
 // totals returns the traffic of all clients and of all routes, including those that have ended.
-func (t *sessions) totals() (clients, routes past) {
+func (t *sessions) totals() (clients, routes counters.Totals) {
 	t.mu.Lock()
 	openClients, openRoutes := slices.Collect(maps.Values(t.clients)), slices.Collect(maps.Values(t.routes))
-	for _, gone := range t.gone {
-		clients.merge(gone)
+	for _, closed := range t.closed {
+		clients.Merge(closed)
 	}
-	routes = t.goneRoutes
+	routes = t.closedRoutes
 	t.mu.Unlock()
 	for _, c := range openClients {
-		clients.count(&c.Session)
+		clients.Count(c.traffic(), c.stats.Load())
 	}
 	for _, r := range openRoutes {
-		routes.count(&r.Session)
+		routes.Count(r.traffic(), r.stats.Load())
 	}
 	return clients, routes
 }
 
 // byAccount returns the traffic of each account's clients, including those that have ended.
-func (t *sessions) byAccount() map[*account]traffic {
+func (t *sessions) byAccount() map[*account]counters.Traffic {
 	t.mu.Lock()
-	homes := make(map[*Client]*account, len(t.clients)) // read together with gone, since a move changes both
+	accountOf := make(map[*Client]*account, len(t.clients)) // read together with closed, since a move changes both
 	for _, c := range t.clients {
-		homes[c] = c.home.Load()
+		accountOf[c] = c.account.Load()
 	}
-	sums := make(map[*account]traffic, len(t.gone))
-	for a, gone := range t.gone {
-		sums[a] = gone.traffic
+	sums := make(map[*account]counters.Traffic, len(t.closed))
+	for a, closed := range t.closed {
+		sums[a] = closed.Traffic
 	}
 	t.mu.Unlock()
-	for c, home := range homes {
-		sum := sums[home]
-		sum.add(c.traffic())
-		sums[home] = sum
+	for c, a := range accountOf {
+		sum := sums[a]
+		sum.Add(c.traffic())
+		sums[a] = sum
 	}
 	return sums
 }
 
-// past returns what clients that have left an account are remembered by. The caller holds the lock.
-func (t *sessions) past(a *account) *past {
-	if t.gone[a] == nil {
-		t.gone[a] = new(past)
+// closedTotals returns the totals of the clients that have left an account. The caller holds mu.
+func (t *sessions) closedTotals(a *account) *counters.Totals {
+	if t.closed[a] == nil {
+		t.closed[a] = new(counters.Totals)
 	}
-	return t.gone[a]
+	return t.closed[a]
 }
 
-// moves has a client go to another account. What it has sent and received until now stays with the old one.
-func (t *sessions) moves(c *Client, to *account) {
+// moveClient changes a client's account. Its traffic so far stays with the old account.
+func (t *sessions) moveClient(c *Client, to *account) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if until := c.traffic(); until != (traffic{}) {
-		t.past(c.home.Load()).traffic.add(until)
-		t.past(to).subtract(until) // below zero, which adding what the client has makes up for
+	if soFar := c.traffic(); soFar != (counters.Traffic{}) {
+		t.closedTotals(c.account.Load()).Traffic.Add(soFar)
+		t.closedTotals(to).Subtract(soFar) // may wrap around; the client's own counters make up for it
 	}
-	c.home.Store(to)
+	c.account.Store(to)
 }

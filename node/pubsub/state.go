@@ -20,7 +20,7 @@ type SessionState struct {
 	LastActive int64
 	// InMsgs counts the messages received, and InBytes their payloads.
 	InMsgs, InBytes uint64
-	// PingsOut counts unanswered pings. AwaitsPong says that the one sent at LastPing is unanswered.
+	// PingsOut counts unanswered pings. AwaitsPong is set if the ping sent at LastPing is unanswered.
 	PingsOut   int
 	LastPing   time.Time
 	AwaitsPong bool
@@ -38,10 +38,10 @@ func (c *Session) State() SessionState {
 		State:            c.Conn.State(),
 		Peer:             c.peer(),
 		Headers:          c.headers.Load(),
-		LastActive:       c.lastIn.Load(),
+		LastActive:       c.lastActive.Load(),
 		InMsgs:           c.inMsgs.Load(),
 		InBytes:          c.inBytes.Load(),
-		Penalties:        Penalty(c.avoid.reasons.Load()),
+		Penalties:        Penalty(c.penalties.reasons.Load()),
 		NumSubscriptions: c.subs.len(),
 	}
 	c.liveness.describe(&s)

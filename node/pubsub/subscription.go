@@ -10,69 +10,74 @@ import (
 	"shoal/subjects"
 )
 
-// subscription is what one SUB has asked for.
+// subscription is a client's SUB, a peer's interest, or a shadow.
 type subscription struct {
-	conn    *Session
+	session *Session
 	account atomic.Pointer[account] // changes when the client moves
 	subject string
 	queue   string
 	sid     string
-	// delivered counts the messages since SUB. Publishers add what a batch delivered when the batch
-	// is over, but for a limited subscription message by message.
+	// delivered counts the messages since SUB. Publishers update it once per batch, or per message if there
+	// is a limit.
 	delivered atomic.Int64
 	// limit is the number of messages after which the subscription ends; 0 is no limit.
 	limit atomic.Int64
-	// weight is the number of members of a queue group at a peer, if conn is a route.
+	// weight is the number of queue members that a peer's subscription stands for.
 	weight atomic.Int32
-	// leaf says that the peer has the interest from a leaf node.
+	// leaf is set if the peer has the interest from a leaf node.
 	leaf bool
-	// private and noImports are those of a [LocalSubscription].
+	// private and noImports come from [LocalSubscription].
 	private, noImports bool
-	// special is what few subscriptions have. It never changes, but may be replaced.
-	special atomic.Pointer[special]
+	// extras is nil for most subscriptions. Its value is immutable, and is replaced as a whole.
+	extras atomic.Pointer[extras]
 }
 
-// special is what makes a subscription one of a few.
-type special struct {
-	filter *auth.Filter // of subjects that the client may not receive
-	// former is the account in which the subscription still is as well, because its client is moving.
-	former *account
-	// shadows are by which the subscription gets what its account imports.
-	shadows []*subscription
-	// A shadow has an origin, and show makes the subject that the account above has for a message.
-	origin *subscription
-	above  *subscription // nil if that account is the one of origin
-	show   *subjects.Transform
-	trace  bool // messages may be traced into that account
+// extras holds the rarely used fields of a subscription. They share one pointer, because a second one would
+// move every subscription to a larger size class.
+type extras struct {
+	filter *auth.Filter // matching subjects that the permissions deny
+	// oldAccount still contains the subscription while its client moves.
+	oldAccount *account
+	// shadows are the subscription's copies in exporting accounts.
+	shadows  []*subscription
+	imported // zero unless the subscription is a shadow
 }
 
-// filterBy has the subscription get what rules allow, nil if that is everything. The caller holds
-// changing of the accounts, or the subscription is in none of them yet.
-func (s *subscription) filterBy(rules *auth.Rules) {
-	x := s.particulars()
+// imported links a shadow to the subscription that gets its messages.
+type imported struct {
+	origin  *subscription
+	parent  *subscription       // the shadow in the importing account, or nil if origin is there
+	toLocal *subjects.Transform // gives the subject in the importing account
+	trace   bool                // traces may continue into the importing account
+}
+
+// setFilter restricts the subscription to the subjects that rules allow. nil allows all. The caller holds the
+// reload lock, unless the subscription is in no account yet.
+func (s *subscription) setFilter(rules *auth.Rules) {
+	x := s.copyExtras()
 	x.filter = nil
 	if rules != nil {
 		x.filter = rules.Filter(s.subject, s.queue)
 	}
-	s.specialize(x)
+	s.setExtras(x)
 }
 
-// particulars returns what makes the subscription special, to be changed and given to specialize.
-func (s *subscription) particulars() special {
-	if x := s.special.Load(); x != nil {
+// copyExtras returns a copy of the extras, to be changed and passed to setExtras.
+func (s *subscription) copyExtras() extras {
+	if x := s.extras.Load(); x != nil {
 		return *x
 	}
-	return special{}
+	return extras{}
 }
 
-// specialize has x be what makes the subscription special, which is no shadow, if there is anything.
-func (s *subscription) specialize(x special) {
-	if x.filter == nil && x.former == nil && len(x.shadows) == 0 {
-		s.special.Store(nil)
+// setExtras replaces the extras of a subscription that is not a shadow.
+func (s *subscription) setExtras(x extras) {
+	if x.filter == nil && x.oldAccount == nil && len(x.shadows) == 0 {
+		s.extras.Store(nil)
 		return
 	}
-	kept := x // so that nothing is allocated for the others
-	s.special.Store(&kept)
+	kept := x // keeps x from escaping, so the common case does not allocate
+	s.extras.Store(&kept)
 }
 
 // claim reserves one delivery of a limited subscription. It reports whether there was one left and
@@ -89,13 +94,13 @@ func (s *subscription) claim() (ok, last bool) {
 	}
 }
 
-// full reports whether the subscription has had all it asked for.
-func (s *subscription) full() bool {
+// isExhausted reports whether the subscription has reached its limit.
+func (s *subscription) isExhausted() bool {
 	limit := s.limit.Load()
 	return limit > 0 && s.delivered.Load() >= limit
 }
 
-// subscriptions are those of one connection.
+// subscriptions is the table of one session's subscriptions.
 type subscriptions struct {
 	mu    sync.Mutex // guards bySID
 	bySID map[string]*subscription
@@ -126,8 +131,7 @@ func (t *subscriptions) add(s *subscription) {
 	t.bySID[s.sid] = s
 }
 
-// remove takes s out. It reports whether s was there, so that of several who want to end a
-// subscription one does.
+// remove deletes s and reports whether it was present, so that only one of several callers ends it.
 func (t *subscriptions) remove(s *subscription) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -138,7 +142,7 @@ func (t *subscriptions) remove(s *subscription) bool {
 	return true
 }
 
-// removeAll empties the table and returns what was in it.
+// removeAll empties the table and returns its contents.
 func (t *subscriptions) removeAll() map[string]*subscription {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -3,68 +3,68 @@ package pubsub
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
+	"shoal/node/pubsub/accountconf"
+	"shoal/node/pubsub/msgtrace"
 	"shoal/subjects"
 	"shoal/wire"
 )
 
-// spread notes in the trace of a message who is chosen to get it, and sends it to peers itself, for each of
-// them has to know its number. It leaves the clients that are to get it in w.picks, and returns how many
-// others are dealt with.
-func (w *publisher) spread(op *wire.Op) (others int) {
-	t := w.traced
-	w.traceExcluded(op)
-	clients := w.clients[:0]
-	for _, g := range w.picks {
+// traceReceivers records the chosen receivers in the trace. It renders the message for peers itself, because
+// each gets a different hop number. It leaves the clients that get the message in p.picks, and returns the
+// number of other receivers.
+func (p *publisher) traceReceivers(op *wire.Op) (others int) {
+	t := p.trace
+	p.traceExcluded(op)
+	clients := p.clients[:0]
+	for _, g := range p.picks {
 		switch {
 		case g.routed:
 			continue
-		case t.only:
+		case t.Only:
 			others += len(g.subs)
 		default:
 			clients = append(clients, g)
 		}
 		for _, s := range g.subs {
-			t.addClient(w.cache.account, g, s, op)
+			traceClient(t, p.cache.account, g, s, op)
 		}
 	}
-	for _, g := range w.picks {
+	for _, g := range p.picks {
 		if !g.routed {
 			continue
 		}
 		for _, s := range g.subs {
-			others += w.relayTraced(w.cache.routedGroup(op.Subject, s, false), op)
+			others += p.relayTraced(p.cache.routedGroup(op.Subject, s, false), op)
 		}
 	}
-	for _, g := range w.peers {
-		others += w.relayTraced(g, op)
+	for _, g := range p.peers {
+		others += p.relayTraced(g, op)
 	}
-	w.clients, w.picks, w.peers = clients, clients, w.peers[:0]
+	p.clients, p.picks, p.peers = clients, clients, p.peers[:0]
 	return others
 }
 
-// addClient notes that a subscription is chosen that is found in an account.
-func (t *tracing) addClient(in *account, g *group, s *subscription, op *wire.Op) {
-	if s.conn.isLocal {
-		return // is this server
+// traceClient records a chosen subscription that matched in the account in.
+func traceClient(t *msgtrace.Trace, in *account, g *group, s *subscription, op *wire.Op) {
+	if s.session.isLocal {
+		return // part of this server
 	}
 	if s.account.Load() == in {
-		t.addEgress(s, s.subject, "")
+		traceEgress(t, s, s.subject, "")
 		return
 	}
-	to := g.shown
-	to = cmp.Or(to, string(op.Subject))
-	t.add(&traceStream{newTraceEvent("se"), s.account.Load().name, to})
-	if subject, ok := s.tracedBy(in, string(op.Subject)); ok {
-		t.addEgress(s, subject, "")
+	to := cmp.Or(g.localSubject, string(op.Subject))
+	t.AddStream(s.account.Load().name, to)
+	if subject, ok := s.traceableShadow(in, string(op.Subject)); ok {
+		traceEgress(t, s, subject, "")
 	}
 }
 
-// tracedBy returns what a subscription is in another account from which it gets a message, if the imports
-// by which it does allow to trace that.
-func (s *subscription) tracedBy(in *account, subject string) (pattern string, ok bool) {
-	x := s.special.Load()
+// traceableShadow returns the pattern of the shadow that matches subject in another account, and whether all
+// imports on the way allow tracing.
+func (s *subscription) traceableShadow(in *account, subject string) (pattern string, ok bool) {
+	x := s.extras.Load()
 	if x == nil {
 		return "", false
 	}
@@ -74,107 +74,92 @@ func (s *subscription) tracedBy(in *account, subject string) (pattern string, ok
 	if i < 0 {
 		return "", false
 	}
-	shadow := x.shadows[i].special.Load()
-	for shadow.trace && shadow.above != nil {
-		shadow = shadow.above.special.Load()
+	shadow := x.shadows[i].extras.Load()
+	for shadow.trace && shadow.parent != nil {
+		shadow = shadow.parent.extras.Load()
 	}
 	return x.shadows[i].subject, shadow.trace
 }
 
-// addEgress notes that a message is for a subscription of a client, found by a pattern, or why not.
-func (t *tracing) addEgress(s *subscription, pattern, why string) {
-	e := &traceEgress{traceEvent: newTraceEvent("eg"), Kind: traceClient, ID: s.conn.ID,
-		Subscription: pattern, Queue: s.queue, Error: why}
-	e.Name = s.conn.peer().Name
-	if name := s.account.Load().name; name != t.ingress.Account {
-		e.Account = name
-	}
-	t.add(e)
+// traceEgress records a client's subscription that matched by pattern. why is the reason if it does not get
+// the message.
+func traceEgress(t *msgtrace.Trace, s *subscription, pattern, why string) {
+	t.AddEgress(&msgtrace.Egress{Kind: msgtrace.Client, ID: s.session.ID, Name: s.session.peer().Name,
+		Account: s.account.Load().name, Subscription: pattern, Queue: s.queue, Error: why})
 }
 
-// traceExcluded notes who has a subscription that matches, but does not get the message.
-func (w *publisher) traceExcluded(op *wire.Op) {
-	c := &w.cache
+// traceExcluded records the matching subscriptions that do not get the message.
+func (p *publisher) traceExcluded(op *wire.Op) {
+	c := &p.cache
 	c.index.Match(op.Subject, &c.result)
 	for _, s := range c.result.Plain {
-		x := s.special.Load()
+		x := s.extras.Load()
 		switch {
-		case s.conn.isRoute, s.account.Load() != c.account, x != nil && x.origin != nil:
-		case c.excluded(s, op.Subject):
-			w.traced.addEgress(s, s.subject, traceNoEcho)
+		case s.session.isRoute, s.account.Load() != c.account, x != nil && x.origin != nil:
+		case c.isExcluded(s, op.Subject):
+			traceEgress(p.trace, s, s.subject, msgtrace.NoEcho)
 		case x != nil && x.filter != nil && x.filter.Denies(string(op.Subject)):
-			w.traced.addEgress(s, s.subject, traceDenied)
+			traceEgress(p.trace, s, s.subject, msgtrace.Denied)
 		}
 	}
 }
 
-// relayTraced sends the message to the peer of a group, and returns 1 unless that is not possible.
-func (w *publisher) relayTraced(g *group, op *wire.Op) int {
-	t, to := w.traced, g.subs[0].conn
+// relayTraced renders the message for the peer of g, and returns the number of receivers: 1, or 0 if it is
+// not sent.
+func (p *publisher) relayTraced(g *group, op *wire.Op) int {
+	t, to := p.trace, g.subs[0].session
 	peer := to.peer()
-	t.Hops++
-	e := &traceEgress{traceEvent: newTraceEvent("eg"), Kind: traceRoute, ID: to.ID, Name: peer.Name, Hop: strconv.Itoa(t.Hops)}
-	if t.hop != "" {
-		e.Hop = t.hop + "." + e.Hop
-	}
-	t.add(e)
+	e := &msgtrace.Egress{Kind: msgtrace.Route, ID: to.ID, Name: peer.Name}
+	t.AddEgress(e)
 	hopped := *op
-	switch knows := peer.Proto >= TraceProto && !g.noHeaders; {
-	case !knows && t.only:
-		e.Error = traceOnlyUnknown
+	switch canTrace := peer.Proto >= TraceProto && !g.noHeaders; {
+	case !canTrace && t.Only:
+		e.Error = msgtrace.SkippedUnsupported
 		return 0
-	case !knows:
-		e.Error = traceUnknown
+	case !canTrace:
+		e.Error = msgtrace.SentUnsupported
 	}
 	if g.noHeaders {
-		w.tail = appendStripped(w.tail[:0], op)
-		w.relay(g, g.bare, op, w.tail, len(op.Payload)-op.HeaderLen)
+		p.tail = op.AppendStrippedTail(p.tail[:0])
+		p.relay(g, g.barePrefix, op, p.tail, len(op.Payload)-op.HeaderLen)
 	} else {
-		setHeader(&hopped, traceHopHeader, e.Hop)
-		w.tail = appendTail(w.tail[:0], &hopped, true)
-		w.relay(g, g.prefix, &hopped, w.tail, len(hopped.Payload))
+		hopped.SetHeader(msgtrace.HopHeader, e.Hop)
+		p.tail = hopped.AppendTail(p.tail[:0], true)
+		p.relay(g, g.prefix, &hopped, p.tail, len(hopped.Payload))
 	}
-	w.cache.routed.sent(1, len(op.Payload))
-	if w.batch.full {
-		w.batch.flushPart()
+	p.cache.routed.Sent(1, len(op.Payload))
+	if p.batch.full {
+		p.batch.flushPart()
 	}
 	return 1
 }
 
-// leaveTrace notes that a request goes on to an account by an import, or the response to one by none, from a
-// subject in this account. It is not traced any further, until returnTrace, unless the import allows that:
-// then servers that it is sent to tell by a reply subject of that account. If it is only to be traced and
-// that account does not show it, which leaveTrace reports, it goes nowhere.
-func (w *publisher) leaveTrace(to *account, op *wire.Op, from []byte, by *serviceImport) (over bool) {
-	t := w.traced
-	t.add(&traceService{newTraceEvent("si"), to.name, string(from), string(op.Subject)})
+// traceForward records that a message goes to another account: a request through the import by, or a response
+// if by is nil. If the import allows tracing, peers report through a reply subject in that account. Otherwise
+// tracing is suspended until resumeTrace, and a trace-only message stops here, which the result reports.
+func (p *publisher) traceForward(to *account, op *wire.Op, from []byte, by *accountconf.Service) (stop bool) {
+	t := p.trace
+	t.AddService(to.name, string(from), string(op.Subject))
 	switch {
-	case by != nil && by.trace:
-		subject, news := to.replies.expect(&owed{
-			to:        w.cache.account,
-			subject:   t.dests[len(t.dests)-1].subject,
-			threshold: by.threshold,
-		})
-		w.batch.changed = w.batch.changed || news
-		t.dests = append(t.dests, traceDest{subject, t.Hops})
-		setHeader(op, traceDestHeader, subject)
-	case t.only:
+	case by != nil && by.AllowTrace:
+		subject := p.expectReply(to, t.CurrentDest(), false, by.Threshold)
+		t.PushDest(subject)
+		op.SetHeader(msgtrace.DestHeader, subject)
+	case t.Only:
 		return true
 	default:
-		w.traced = nil
-		setHeader(op, traceDestHeader, traceDisabled)
+		p.trace = nil
+		op.SetHeader(msgtrace.DestHeader, msgtrace.Disabled)
 	}
 	return false
 }
 
-// returnTrace ends what leaveTrace has begun for the trace t, which may be none.
-func (w *publisher) returnTrace(t *tracing, from *account) {
-	if w.traced != nil {
-		last := len(t.dests) - 1
-		if d := t.dests[last]; d.hops == t.Hops {
-			from.replies.drop(d.subject) // nobody else will tell
+// resumeTrace undoes traceForward. t may be nil.
+func (p *publisher) resumeTrace(t *msgtrace.Trace, from *account) {
+	if p.trace != nil {
+		if subject, used := t.PopDest(); !used {
+			from.replies.Drop(subject) // no peer will report
 		}
-		t.dests = t.dests[:last]
 	}
-	w.traced = t
+	p.trace = t
 }

@@ -1,94 +1,90 @@
 package pubsub
 
 import (
-	"bytes"
 	"fmt"
+	"log/slog"
 	"slices"
 
+	"shoal/node/pubsub/msgtrace"
 	"shoal/wire"
 )
 
-// The headers by which messages are traced.
-const (
-	// traceDestHeader has the subject by which servers tell what becomes of the message.
-	traceDestHeader = "Nats-Trace-Dest"
-	// traceOnlyHeader says that clients do not get it.
-	traceOnlyHeader = "Nats-Trace-Only"
-	// traceHopHeader is added by servers: on its way from a to b and on to c, the message is 1 at b, 1.1 at c.
-	traceHopHeader = "Nats-Trace-Hop"
-	// traceDisabled is in place of a subject if the message is not to be traced any more.
-	traceDisabled = "trace disabled"
-	// TraceProto is the version of the protocol of routes from which on servers trace messages.
-	TraceProto = 3
-)
+// TraceProto is the first version of the route protocol with message tracing.
+const TraceProto = 3
 
-// traceMark is the end of traceDestHeader. Its first letter is a rare one, so that it is soon found missing.
-var traceMark = []byte("Trace-Dest:")
-
-// wantsTrace reports whether a message with headers may have to be traced. All of them pass here, so it does
-// no more than look for some bytes.
-func (a *account) wantsTrace(op *wire.Op) bool {
-	block := op.Payload[:op.HeaderLen]
-	return bytes.Contains(block, traceMark) || a.terms.Load().trace.dest != "" && hasParent(block)
+// startTrace begins the trace of a message in an account, see [msgtrace.Policy.Start].
+func (c *Session) startTrace(a *account, kind int, op *wire.Op) (t *msgtrace.Trace, only bool) {
+	in := msgtrace.Ingress{Kind: kind, ID: c.ID, Name: c.peer().Name, Account: a.name}
+	t, only, err := a.config.Load().Trace.Start(op, in, c.broker.options().MaxControlLine)
+	if err != nil {
+		c.Log(slog.LevelError, "A message cannot be traced: "+err.Error())
+	}
+	return t, only
 }
 
-// publishTraced is publish for a message whose sender wants to know what becomes of it.
-func (c *Client) publishTraced(w *publisher, op *wire.Op) {
+// endTrace publishes the report on the current message.
+func (p *publisher) endTrace(t *msgtrace.Trace) {
+	p.trace = nil
+	p.cache.self.broker.system.Traced(t.Ingress.Account, t.Dest, &t.Report)
+}
+
+// publishTraced is publish for a message that may ask for a trace.
+func (c *Client) publishTraced(p *publisher, op *wire.Op) {
 	if c.broker.system == nil {
-		c.publish(w, op)
+		c.publish(p, op)
 		return
 	}
-	t, only := c.startTrace(c.home.Load(), traceClient, c.peer().Name, op)
+	t, only := c.startTrace(c.account.Load(), msgtrace.Client, op)
 	switch {
-	case t != nil && !t.parent && w.cache.deniesTrace(t.dests[0].subject):
-		c.refuse(w, fmt.Sprintf("%s%q", wire.TextPermissionPublish, t.dests[0].subject))
+	case t != nil && !t.FromParent && p.cache.deniesTrace(t.Dest):
+		c.refuse(p, fmt.Sprintf("%s%q", wire.TextPermissionPublish, t.Dest))
 	case t != nil:
-		w.traced = t
-		c.publish(w, op)
-		w.endTrace(t)
+		p.trace = t
+		c.publish(p, op)
+		p.endTrace(t)
 		return
 	case !only:
-		c.publish(w, op)
+		c.publish(p, op)
 		return
 	}
-	w.msgs++
-	w.bytes += uint64(len(op.Payload))
+	p.msgs++
+	p.bytes += uint64(len(op.Payload))
 }
 
-// deniesTrace reports whether the reader's client may not publish to the subject that a trace is sent to, or to
-// one that a mapping may replace it by.
+// deniesTrace reports whether the reader's client may not publish to a trace's destination, after any
+// possible mapping.
 func (c *cache) deniesTrace(dest string) bool {
 	subjects := []string{dest}
-	if d := c.detourOf([]byte(dest)); d != nil && d.mapping != nil {
-		subjects = d.mapping.results(dest)
+	if f := c.forwardingOf([]byte(dest)); f != nil && f.mapping != nil {
+		subjects = f.mapping.Results(dest)
 	}
-	return slices.ContainsFunc(subjects, func(subject string) bool { return c.denied([]byte(subject)) })
+	return slices.ContainsFunc(subjects, func(subject string) bool { return c.isDenied([]byte(subject)) })
 }
 
-// refusePublish tells a client that it may not publish what it has sent.
-func (c *Client) refusePublish(w *publisher, text string) {
-	c.refuse(w, text)
-	if w.traced != nil {
-		w.traced.ingress.Error = text
+// refusePublish reports a denied message to the client and in the trace.
+func (c *Client) refusePublish(p *publisher, text string) {
+	c.refuse(p, text)
+	if p.trace != nil {
+		p.trace.Ingress.Error = text
 	}
 }
 
-// deliverTraced is deliver for a message whose sender wants to know what becomes of it.
-func (r *Route) deliverTraced(w *publisher, a *account, op *wire.Op) {
+// deliverTraced is deliver for a message that may ask for a trace.
+func (r *Route) deliverTraced(p *publisher, a *account, op *wire.Op) {
 	if !a.configured.Load() || r.broker.system == nil {
-		r.deliver(w, op)
+		r.deliver(p, op)
 		return
 	}
-	t, only := r.startTrace(a, traceRoute, r.peer().Name, op)
-	if t != nil && reservedSubject([]byte(t.dests[0].subject)) {
+	t, only := r.startTrace(a, msgtrace.Route, op)
+	if t != nil && isReservedSubject([]byte(t.Dest)) {
 		t, only = nil, true
 	}
 	switch {
 	case t != nil:
-		w.traced = t
-		r.deliver(w, op)
-		w.endTrace(t)
+		p.trace = t
+		r.deliver(p, op)
+		p.endTrace(t)
 	case !only:
-		r.deliver(w, op)
+		r.deliver(p, op)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"math"
 	"strings"
 
+	"shoal/node/pubsub/replies"
 	"shoal/subjects"
 	"shoal/wire"
 )
@@ -152,8 +153,8 @@ func (s *AccountState) invalidField() string {
 	return cmp.Or(
 		require("Name", isWord(s.Name)),
 		require("Options", s.Options == nil),
-		require("ReplyPrefix", isWord(prefix) && len(prefix) > len(replyPrefix) && strings.HasPrefix(prefix, replyPrefix) &&
-			strings.HasSuffix(prefix, ".") && literal([]byte(prefix[:len(prefix)-1]))),
+		require("ReplyPrefix", isWord(prefix) && len(prefix) > len(replies.Prefix) && strings.HasPrefix(prefix, replies.Prefix) &&
+			strings.HasSuffix(prefix, ".") && isLiteral([]byte(prefix[:len(prefix)-1]))),
 		requireEach("Replies", s.Replies, func(v *PendingReply) string {
 			return cmp.Or(
 				require("Subject", isWord(v.Subject) && strings.HasPrefix(v.Subject, prefix) && addOnce(seen, v.Subject)),
@@ -163,3 +164,6 @@ func (s *AccountState) invalidField() string {
 				require("Expires", !v.Expires.IsZero()))
 		}))
 }
+
+// blanks are the bytes that end a word of the protocol.
+const blanks = " \t\r\n"
