@@ -38,7 +38,11 @@ func fanOut(t testing.TB, receivers, size, messages int, sameSID bool) (run func
 		c.subs.add(s)
 		b.accounts.global.index.Insert(s.subject, "", s)
 	}
-	publisher := newClient(b, null)
+	return repeatRead(t, newClient(b, null), size, messages)
+}
+
+// repeatRead returns a function that executes one read with messages of the given size.
+func repeatRead(t testing.TB, publisher *Client, size, messages int) (run func()) {
 	publisher.verbose, publisher.pedantic = false, false
 	batch := []byte(strings.Repeat(fmt.Sprintf("PUB subject.of.test %d\r\n%s\r\n", size, strings.Repeat("x", size)), messages))
 	return func() {

@@ -40,7 +40,9 @@ func (i *inbox) Write(b []byte) (int, error) {
 		i.receive(&i.parser.Op)
 		left = left[n:]
 	}
-	i.rest = append(i.rest[:0], left...)
+	if i.rest = append(i.rest[:0], left...); len(left) == 0 && cap(i.rest) > maxBuffer {
+		i.rest, i.parser.Op = nil, wire.Op{}
+	}
 	return len(b), nil
 }
 

@@ -17,6 +17,10 @@ import (
 	"shoal/wire"
 )
 
+// maxLocalLine limits the subjects and the queue name in one operation of a [Local]. Peers close a route whose lines
+// are too long.
+func (b *Broker) maxLocalLine() int { return b.options().MaxControlLine + controlLineAllowance/4 }
+
 // maxLocalPending is the backlog in bytes above which messages for the handlers of a [Local] are dropped.
 const maxLocalPending = 4 << 20
 
@@ -33,9 +37,14 @@ type Local struct {
 	session Session
 	inbox   *inbox // nil if there is a sink
 
-	mu      sync.Mutex // guards the rest; held while a batch is published
-	closed  bool
-	lastSID int
+	done      chan struct{} // closed by Close
+	closeOnce sync.Once
+
+	mu         sync.Mutex // guards the rest; held while a batch is published
+	closed     bool
+	lastSID    int
+	scratch    []byte // backs the current message
+	keepsCache bool   // the client has published several messages at once
 }
 
 // LocalOptions configure a [Local].
@@ -70,7 +79,7 @@ func (b *Broker) NewLocal(o LocalOptions) (*Local, error) {
 	if !b.accounts.has(o.Account) {
 		return nil, fmt.Errorf("pubsub: Account %q is not configured", o.Account)
 	}
-	l := new(Local)
+	l := &Local{done: make(chan struct{})}
 	c := &l.session
 	if o.Sink != nil {
 		c.open(b, transport.ToSink(o.Sink), 0, nil, &b.limits.sink)
@@ -96,6 +105,8 @@ func (l *Local) Subscribe(o LocalSubscription) (sid string, err error) {
 		return "", fmt.Errorf("pubsub: Subject %q is not valid", o.Subject)
 	case strings.ContainsAny(o.Queue, blanks):
 		return "", fmt.Errorf("pubsub: Queue %q contains white space", o.Queue)
+	case len(o.Subject)+len(o.Queue) > l.session.broker.maxLocalLine():
+		return "", errors.New("pubsub: Subject and Queue are too long")
 	case (o.Handle == nil) != (l.inbox == nil):
 		return "", errors.New("pubsub: Handle must be set if, and only if, the client has no Sink")
 	}
@@ -126,7 +137,7 @@ func (l *Local) Unsubscribe(sid string) {
 	defer l.mu.Unlock()
 	c := &l.session
 	s := c.subs.get([]byte(sid))
-	if s == nil {
+	if s == nil || l.closed {
 		return
 	}
 	c.endSubscription(s)
@@ -138,8 +149,8 @@ func (l *Local) Unsubscribe(sid string) {
 	}
 }
 
-// Publish sends messages as one batch: each receiver gets all of its messages in one write. It never waits for a
-// slow receiver. It returns how many messages had a receiver. If one is not valid, none is sent.
+// Publish sends messages as one batch: each receiver gets all of its messages in one write. Only a congested route
+// makes it wait. It returns how many messages had a receiver. If one is not valid, none is sent.
 func (l *Local) Publish(messages ...Message) (delivered int, err error) {
 	return l.PublishIn(l.session.account.Load().name, messages...)
 }
@@ -152,7 +163,7 @@ func (l *Local) PublishIn(account string, messages ...Message) (delivered int, e
 		return 0, fmt.Errorf("pubsub: there is no account %q", account)
 	}
 	for i := range messages {
-		if err := messages[i].validate(); err != nil {
+		if err := messages[i].validate(c.broker.maxLocalLine()); err != nil {
 			return 0, err
 		}
 	}
@@ -161,13 +172,14 @@ func (l *Local) PublishIn(account string, messages ...Message) (delivered int, e
 	if l.closed {
 		return 0, ErrClosed
 	}
-	p := c.broker.newPublisher(c)
-	c.active = p
+	if c.active == nil {
+		c.active = c.broker.newPublisher(c)
+	}
+	p := c.active
 	p.cache.useAccount(a)
-	var scratch []byte
 	for i := range messages {
 		op := &p.parser.Op
-		scratch = messages[i].fill(op, scratch[:0])
+		l.scratch = messages[i].fill(op, l.scratch[:0])
 		p.msgs++
 		p.bytes += uint64(len(op.Payload))
 		if p.deliverAll(p.lookup(op), op, maxImportDepth) {
@@ -177,13 +189,25 @@ func (l *Local) PublishIn(account string, messages ...Message) (delivered int, e
 			c.finish(p)
 		}
 	}
-	c.release()
+	p.parser.Op = wire.Op{} // the payload belongs to the caller
+	if cap(l.scratch) > maxBuffer {
+		l.scratch = nil
+	}
+	// A cache keeps its receivers in memory, which pays off only for a client that publishes in batches.
+	if l.keepsCache = l.keepsCache || len(messages) > 1; l.keepsCache {
+		c.finish(p)
+	} else {
+		c.release()
+	}
 	return delivered, nil
 }
 
 // Request publishes m with a new reply subject, and waits for the first response until ctx ends. A client with a
 // sink cannot make requests, and neither can a handler of the same client.
 func (l *Local) Request(ctx context.Context, m Message) (*Message, error) {
+	if l.inbox == nil {
+		return nil, errors.New("pubsub: a client with a Sink cannot make requests")
+	}
 	responses := make(chan *Message, 1)
 	m.Reply = "_INBOX." + rand.Text()
 	sid, err := l.Subscribe(LocalSubscription{Subject: m.Reply, Handle: func(r *Message) {
@@ -202,6 +226,8 @@ func (l *Local) Request(ctx context.Context, m Message) (*Message, error) {
 	select {
 	case r := <-responses:
 		return r, nil
+	case <-l.done:
+		return nil, ErrClosed
 	case <-ctx.Done():
 		return nil, fmt.Errorf("request to %q: %w", m.Subject, ctx.Err())
 	}
@@ -216,19 +242,31 @@ func (l *Local) HasInterest(subject string) bool {
 	}
 	var r subjects.Result[*subscription]
 	a.index.Match([]byte(subject), &r)
-	return len(r.Queues) > 0 || slices.ContainsFunc(r.Plain, func(s *subscription) bool { return s.session != &l.session })
+	isOther := func(s *subscription) bool { return s.session != &l.session }
+	return slices.ContainsFunc(r.Plain, isOther) ||
+		slices.ContainsFunc(r.Queues, func(q subjects.Group[*subscription]) bool { return slices.ContainsFunc(q.Members, isOther) })
 }
 
 // State describes the client.
 func (l *Local) State() SessionState { return l.session.State() }
 
-// Close ends all subscriptions, and drops the messages that wait for handlers.
+// Close ends all subscriptions and requests, and drops the messages that wait for handlers. It does not wait for a
+// running handler, so a handler may call it. When it returns, a sink has taken its last message.
 func (l *Local) Close() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.closed = true
-	c := &l.session
-	c.leaveDelivery()
-	c.Cut(&transport.Ending{Reason: transport.ReasonClientClosed})
-	c.broker.sessions.removeLocal(l)
+	l.closeOnce.Do(func() {
+		// leaveDelivery runs without mu. It waits for readers, which may call Publish through System.Traced.
+		l.mu.Lock()
+		l.closed = true
+		l.mu.Unlock()
+		close(l.done)
+		c := &l.session
+		if l.inbox != nil {
+			for _, s := range c.subs.all() {
+				l.inbox.setHandler(s.sid, nil)
+			}
+		}
+		c.leaveDelivery()
+		c.Cut(&transport.Ending{Reason: transport.ReasonClientClosed})
+		c.broker.sessions.removeLocal(l)
+	})
 }

@@ -1,6 +1,8 @@
 package pubsub
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -17,12 +19,16 @@ type Message struct {
 }
 
 // validate rejects a message that would break the protocol for its receivers.
-func (m *Message) validate() error {
+func (m *Message) validate(maxLine int) error {
 	switch size := len(m.Header) + len(m.Payload); {
-	case m.Subject == "" || strings.ContainsAny(m.Subject, blanks):
+	case !isWord(m.Subject):
 		return fmt.Errorf("pubsub: Subject %.128q is not valid", m.Subject)
 	case strings.ContainsAny(m.Reply, blanks):
 		return fmt.Errorf("pubsub: Reply %.128q is not valid", m.Reply)
+	case len(m.Subject)+len(m.Reply) > maxLine:
+		return fmt.Errorf("pubsub: Subject %.128q and its Reply are too long", m.Subject)
+	case len(m.Header) > 0 && !(hasPrefix(m.Header, "NATS/1.0") && bytes.HasSuffix(m.Header, []byte("\r\n\r\n"))):
+		return errors.New("pubsub: Header must begin with NATS/1.0 and end with an empty line")
 	case size > MaxRoutedPayload: // peers would close the route
 		return fmt.Errorf("pubsub: a message of %d bytes to %.128q is too long to be sent", size, m.Subject)
 	}

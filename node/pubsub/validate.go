@@ -68,7 +68,14 @@ func addOnce[K comparable](set map[K]bool, key K) bool {
 }
 
 // isWord reports whether s can be one argument of a protocol line.
-func isWord[S ~string](s S) bool { return s != "" && !strings.ContainsAny(string(s), blanks) }
+func isWord[S ~string](s S) bool {
+	for i := range len(s) {
+		if s[i] <= ' ' && strings.IndexByte(blanks, s[i]) >= 0 {
+			return false
+		}
+	}
+	return s != ""
+}
 
 // Validate returns an error that names the first missing or invalid field.
 func (s *SessionState) Validate() error {
