@@ -140,9 +140,9 @@ func (b *batch) add(g *group, prefix, tail []byte, size int) {
 		b.full = b.full || b.patchedBytes >= maxPatchedBytes || len(b.patches) >= maxPatches
 	}
 	for _, i := range set.separate {
-		own := set.receivers[i].buffer
-		b.addFor(own, g, i, prefix, tail, size)
-		b.full = b.full || len(own.Data) >= maxBuffer
+		buffer := set.receivers[i].buffer
+		b.addFor(buffer, g, i, prefix, tail, size)
+		b.full = b.full || len(buffer.Data) >= maxBuffer
 	}
 	b.rendered += n * (1 + len(set.separate))
 	if len(set.buffer.Data) >= maxBuffer || b.rendered >= maxBatch {

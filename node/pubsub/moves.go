@@ -56,12 +56,12 @@ func (s *subscription) beginMove(to *account) {
 // exclusively.
 func (s *subscription) endMove() {
 	x := s.copyExtras()
-	former := x.oldAccount
-	if former == nil {
+	old := x.oldAccount
+	if old == nil {
 		return
 	}
 	x.oldAccount = nil
 	s.setExtras(x)
-	former.remove(s)
+	old.remove(s)
 	s.updateShadows()
 }

@@ -252,6 +252,7 @@ func (c *Session) finish(p *publisher) {
 	c.count(p)
 	p.batch.flush()
 	p.cache.endBatch()
+	p.original.tail = nil // it would keep the read buffer in memory
 	if p.sawActivity {
 		c.lastActive.Store(now)
 		p.sawActivity = false
