@@ -53,7 +53,7 @@ func newApp(args []string, std console.Streams) *cli.App {
 		Name:    "shoal",
 		Usage:   "a message broker that speaks the NATS protocol",
 		Version: node.Version,
-		Flags:   settings.flags(),
+		Flags:   cacheNames(settings.flags()),
 		Commands: slices.Concat(
 			client.Commands(std),
 			admin.Commands(std),

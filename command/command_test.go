@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	os.Exit(func() int {
 		// The user's environment must not affect the tests.
 		for _, name := range []string{"SHOAL_URL", "NATS_URL", "SHOAL_USER", "SHOAL_PASS", "SHOAL_AUTH", secrets.GossipKeyVariable, "SHOAL_NODE",
-			"NOTIFY_SOCKET"} {
+			"NOTIFY_SOCKET", "GOGC"} {
 			os.Unsetenv(name)
 		}
 		// Keep the admin sockets apart from those of the user's own servers.
@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 		os.Setenv("XDG_RUNTIME_DIR", dir)
 		// Use a unique name, because `shoal --signal` finds servers by executable name.
 		binary = filepath.Join(dir, fmt.Sprintf("shoal-test-%d", os.Getpid()))
-		build := exec.Command("go", "build", "-o", binary, "..")
+		build := exec.Command("go", "build", "-ldflags=-w", "-o", binary, "..")
 		build.Stderr = os.Stderr
 		if err := build.Run(); err != nil {
 			fmt.Fprintln(os.Stderr, "building shoal:", err)

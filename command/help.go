@@ -125,11 +125,7 @@ func commandHelp(c *cli.Command) string {
 func helpFlags(b *strings.Builder, flags []cli.Flag) {
 	category := ""
 	for _, flag := range flags {
-		f, ok := flag.(interface {
-			cli.DocGenerationFlag
-			cli.CategorizableFlag
-			cli.VisibleFlag
-		})
+		f, ok := flag.(documentedFlag)
 		if !ok || !f.IsVisible() {
 			continue
 		}

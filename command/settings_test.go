@@ -22,7 +22,7 @@ import (
 func parseSettings(t *testing.T, args string) *settings {
 	t.Helper()
 	s := newSettings()
-	app := &cli.App{Flags: s.flags(), Action: func(*cli.Context) error { return nil }, OnUsageError: usageError}
+	app := &cli.App{Flags: cacheNames(s.flags()), Action: func(*cli.Context) error { return nil }, OnUsageError: usageError}
 	if err := app.Run(append([]string{"shoal"}, strings.Fields(args)...)); err != nil {
 		t.Fatalf("%s: %v", args, err)
 	}
