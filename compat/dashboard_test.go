@@ -78,6 +78,7 @@ func (s *dashboardPage) press(key string) {
 
 // TestDashboard watches one node's dashboard while the cluster changes. One member is a nats-server.
 func TestDashboard(t *testing.T) {
+	t.Parallel()
 	b := newBrowser(t)
 	m := newMesh(t, mesh.Options{Kinds: "sssn"})
 	for _, n := range m.Nodes {
@@ -97,6 +98,8 @@ func TestDashboard(t *testing.T) {
 	s.await(`document.getElementById("servers").tBodies[0].rows.length === 4`)
 	s.await(`document.getElementById("alerts").hidden`)
 	s.await(`[...document.querySelectorAll(".server text:not(.small)")].map(e => e.textContent).sort().join() === "node0,node1,node2,node3"`)
+	// The first sample adds a second line to each label.
+	s.await(`document.querySelectorAll(".server.ok text.small").length === 3`)
 	s.await(legible)
 
 	t.Run("connections", func(t *testing.T) {

@@ -222,7 +222,7 @@ function layout(servers, width) {
   const height = n === 1 ? 130 : n === 2 ? 170 : n <= 6 ? 300 : n <= 12 ? 380 : 470;
   const letters = Math.max(n > maxWithTraffic ? 6 : width < narrow ? 10 : 17, ...servers.map(s => shortName(s.name).length));
   const side = named ? Math.min(letters * 7.5, width * 0.27, 170) + 24 : 20;
-  const above = named ? 46 : 20;
+  const above = named ? 50 : 20;
   const units = servers.map((_, i) => {
     const a = 2 * Math.PI * i / n - (n === 2 ? Math.PI : Math.PI / 2);
     return [Math.cos(a), Math.sin(a)];
