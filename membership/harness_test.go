@@ -269,7 +269,7 @@ func eventually(t testing.TB, what string, ok func() string) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s: %s", what, missing)
 		}
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 

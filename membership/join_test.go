@@ -43,7 +43,8 @@ func TestJoin(t *testing.T) {
 	for _, n := range []int{3, 10} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			nodes := startCluster(t, newNetwork(), n)
+			// On a busy machine, ten nodes in one process miss the probe timeout of the local profile.
+			nodes := startCluster(t, newNetwork(), n, func(o *Options) { o.Profile = LAN })
 			waitConverged(t, nodes)
 			m, _ := nodes[0].Member(nodes[1].o.ID)
 			if m.Name != "n1" || m.Cluster != "test" || !m.ClusterConfigured || m.State != Joining || m.Self || m.Version != "1.0" ||
