@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -38,6 +39,7 @@ type load struct {
 	requesters  []*client
 	responders  []*client
 	requestLog  requests
+	maxDelay    atomic.Int64 // the longest time from publish to delivery, in nanoseconds
 
 	stop chan struct{}
 	wg   sync.WaitGroup
@@ -123,7 +125,10 @@ func (l *load) startReaders(node int) error {
 		}
 		s := &subscriber{client: c, received: newReceived(len(l.servers), &l.steps)}
 		l.subscribers = append(l.subscribers, s)
-		sub, err := c.Subscribe(subject, s.message)
+		sub, err := c.Subscribe(subject, func(m *nats.Msg) {
+			s.message(m)
+			l.recordDelay(m)
+		})
 		if err != nil {
 			return err
 		}
@@ -172,16 +177,25 @@ func (l *load) every(rate int, do func(now time.Time)) {
 	})
 }
 
-// publish sends the next message, which holds the publisher's index and a sequence number.
+// publish sends the next message, which holds the publisher's index, a sequence number and the time.
 func (p *publisher) publish(node int, now time.Time) {
 	data := make([]byte, payloadSize)
 	binary.BigEndian.PutUint32(data, uint32(node))
 	binary.BigEndian.PutUint64(data[4:], uint64(p.next(now)))
+	binary.BigEndian.PutUint64(data[12:], uint64(now.UnixNano()))
 	_ = p.Publish(subject, data) // a message that overflows the reconnect buffer counts as lost
 }
 
 func (s *subscriber) message(m *nats.Msg) {
 	s.received.message(int(binary.BigEndian.Uint32(m.Data)), int(binary.BigEndian.Uint64(m.Data[4:])), time.Now())
+}
+
+// recordDelay raises maxDelay to the delay of m.
+func (l *load) recordDelay(m *nats.Msg) {
+	delay := time.Now().UnixNano() - int64(binary.BigEndian.Uint64(m.Data[12:]))
+	for old := l.maxDelay.Load(); delay > old && !l.maxDelay.CompareAndSwap(old, delay); {
+		old = l.maxDelay.Load()
+	}
 }
 
 func (l *load) sendRequest(node int, now time.Time) {

@@ -13,9 +13,9 @@ type reconnects struct {
 
 type reconnect struct{ closed, reopened time.Time }
 
-// margin extends each interval at both ends. The library reports a disconnect late, and subscriptions take
+// minMargin extends each interval at both ends. The library reports a disconnect late, and subscriptions take
 // time to propagate after the reconnect.
-const margin = 250 * time.Millisecond
+const minMargin = 250 * time.Millisecond
 
 func (r *reconnects) closed(now time.Time) {
 	r.mu.Lock()
@@ -39,8 +39,10 @@ func (r *reconnects) all() []reconnect {
 }
 
 // during reports whether the client was disconnected at any time between from and to, allowing for the
-// margin.
-func during(list []reconnect, from, to time.Time) bool {
+// margin. The margin grows by the longest delay of a message, because on a busy machine a message that was
+// sent that much earlier can still be in flight when a connection closes.
+func (l *load) during(list []reconnect, from, to time.Time) bool {
+	margin := minMargin + time.Duration(l.maxDelay.Load())
 	for _, m := range list {
 		if to.After(m.closed.Add(-margin)) && (m.reopened.IsZero() || from.Before(m.reopened.Add(margin))) {
 			return true

@@ -97,9 +97,9 @@ func (l *load) reportSubscriber(r *report, s *subscriber) {
 			case count > 0:
 				p.received++
 				p.duplicates += count - 1
-			case during(own, sent, sent):
+			case l.during(own, sent, sent):
 				p.subscriberDown++
-			case during(cuts, sent, sent):
+			case l.during(cuts, sent, sent):
 				p.publisherDown++
 			default:
 				p.lost++
@@ -126,9 +126,9 @@ func (l *load) reportRequests(r *report) {
 		}
 		// A responder's reconnect does not explain a no-responders error, because no responder got the
 		// request.
-		cut := during(l.requesters[one.requester].reconnects.all(), one.sent, one.sent.Add(one.took))
+		cut := l.during(l.requesters[one.requester].reconnects.all(), one.sent, one.sent.Add(one.took))
 		for _, list := range responders {
-			cut = cut || !errors.Is(one.err, nats.ErrNoResponders) && during(list, one.sent, one.sent)
+			cut = cut || !errors.Is(one.err, nats.ErrNoResponders) && l.during(list, one.sent, one.sent)
 		}
 		if cut {
 			a.cut++
