@@ -77,6 +77,7 @@ func TestClientsPage(t *testing.T) {
 // TestBilling runs two instances of each program of docs/clients.md as a queue group, and stops one while
 // orders arrive. Every order must get an invoice.
 func TestBilling(t *testing.T) {
+	t.Parallel()
 	for language, prepare := range billingPrograms {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
@@ -100,6 +101,7 @@ func TestBilling(t *testing.T) {
 // TestBillingRefused changes the password while the programs run. They must exit, so that a supervisor can
 // restart them with the new password.
 func TestBillingRefused(t *testing.T) {
+	t.Parallel()
 	users, err := os.ReadFile("clients/users.conf")
 	must(t, err)
 	for language, prepare := range billingPrograms {

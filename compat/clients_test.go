@@ -15,6 +15,7 @@ import (
 
 // TestClients runs small programs written with nats.go.
 func TestClients(t *testing.T) {
+	t.Parallel()
 	for name, run := range map[string]program{
 		"publish and subscribe": publishAndSubscribe,
 		"server information":    serverInformation,

@@ -12,6 +12,7 @@ import (
 // TestDashboardWithoutNames checks the dashboard of a cluster without cluster, server or client names. It
 // then stops all servers but one, which must report its unreachable routes and seeds.
 func TestDashboardWithoutNames(t *testing.T) {
+	t.Parallel()
 	b := newBrowser(t)
 	m := newMesh(t, mesh.Options{Kinds: "ssn", Unnamed: true, ShoalFlags: []string{"--join", "127.0.0.1:1"}})
 	for _, n := range m.Nodes {

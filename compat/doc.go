@@ -22,7 +22,7 @@
 //   - TestClients, TestMany… and TestServer… use nats.go. TestC uses the C library. TestNode… use
 //     the Node.js libraries, also over WebSocket, and TestBrowser… use them in Chromium.
 //   - TestBilling… run the Go, JavaScript and C programs from docs/clients.md on a cluster.
-//   - TestChaos… inject faults into virtual networks, as scripts/chaos does. They need root.
+//   - TestChaos…, in internal/chaos, inject faults into virtual networks. They need root.
 //   - TestReconnectStorm, TestSlowConsumers and TestGuessers put shoal under load.
 //   - TestSecrets… check that no output contains a secret.
 //

@@ -41,6 +41,7 @@ const (
 // attacked server and on a control server, which shows the effect of machine load. Refusals are delayed, so
 // the guessers wait for them in one run and not in the other. Use -guess=10s for more reliable numbers.
 func TestGuessers(t *testing.T) {
+	t.Parallel()
 	kind := underTest()
 	if *guessKind == broker.Oracle.Name {
 		kind = broker.Oracle

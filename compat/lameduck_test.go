@@ -36,6 +36,7 @@ func TestC(t *testing.T) {
 
 // TestNodeLameDuck runs Node.js programs against refusals and lame duck mode.
 func TestNodeLameDuck(t *testing.T) {
+	t.Parallel()
 	installNodeLibraries(t)
 	for _, library := range nodeLibraries {
 		t.Run(filepath.Base(library), func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime"
 	"syscall"
 	"testing"
 
@@ -17,7 +18,7 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	if !flagGiven("test.parallel") {
 		// Most tests wait for servers and timers most of the time.
-		_ = flag.Set("test.parallel", "6")
+		_ = flag.Set("test.parallel", "8")
 	}
 	os.Exit(run(m))
 }
@@ -31,6 +32,9 @@ func run(m *testing.M) int {
 	defer os.RemoveAll(dir)
 	broker.UseBuildDir(dir)
 	raiseFileLimit()
+	// The live heap is small, so without ballast the collector would run after every few connections.
+	ballast := make([]byte, 32<<20)
+	defer runtime.KeepAlive(ballast)
 	// shoal always reports a memory limit, but nats-server does so only if one is set.
 	os.Setenv("GOMEMLIMIT", "16GiB")
 	return m.Run()

@@ -20,6 +20,7 @@ import (
 // the real servers of the same name, decompression bombs and idle connections. Servers with a password and
 // default settings must keep working, and a restarted server must rejoin.
 func TestMeshAttacker(t *testing.T) {
+	t.Parallel()
 	m := startMesh(t, mesh.Options{Kinds: "sss", User: "cluster", Password: "never-told"})
 	late := m.Nodes[2]
 	must(t, late.Term())

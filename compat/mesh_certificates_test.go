@@ -12,6 +12,7 @@ import (
 
 // TestMeshCertificates checks route authentication by certificate.
 func TestMeshCertificates(t *testing.T) {
+	t.Parallel()
 	authority, err := certtest.New(t.TempDir())
 	must(t, err)
 	cert, err := authority.Issue("member", func(c *x509.Certificate) {

@@ -9,6 +9,7 @@ import (
 // TestMeshConfigs runs meshes with non-default route options: connection pools, compression and pinned
 // accounts.
 func TestMeshConfigs(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		kinds  []string
 		config string   // for nats-server
@@ -64,6 +65,7 @@ func TestMeshConfigs(t *testing.T) {
 // messages then use different connections, so a request can overtake the interest in its reply subject. That
 // also happens between nats-servers, so this test sends no requests.
 func TestMeshUnequalPools(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct{ config, size string }{{"", "5"}, {"cluster { pool_size: 5 }\n", "2"}} {
 		forKinds(t, []string{"nns", "ssn", "nsn"}, func(t *testing.T, kinds string) {
 			m := startMesh(t, mesh.Options{

@@ -15,6 +15,7 @@ import (
 // TestMeshDialled checks the handshake that a node sends to configured and discovered peers. The handshake
 // decides whether the peer announces the node to others.
 func TestMeshDialled(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"s", "n"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, User: "router", Password: "s3cret"})
 		n := m.Nodes[0]
@@ -77,6 +78,7 @@ func TestMeshDialled(t *testing.T) {
 // TestMeshDialsAgain closes the route to a discovered peer. nats-server retries once. shoal retries until the
 // peer announces that it is leaving.
 func TestMeshDialsAgain(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"s"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds})
 		n := m.Nodes[0]

@@ -13,6 +13,7 @@ import (
 // must keep working, and the node must rejoin when it resumes. shoal closes the route when the write deadline
 // expires.
 func TestMeshFrozen(t *testing.T) {
+	t.Parallel()
 	for _, kinds := range []string{"sss", "ssn", "nns", "nsn"} {
 		if *onlyKinds != "" && *onlyKinds != kinds {
 			continue

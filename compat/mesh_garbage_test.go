@@ -20,6 +20,7 @@ import (
 // handshake. The only allowed effect is that those connections close. The test targets only shoal, because
 // nats-server 2.15.2 panics on an RS- without arguments.
 func TestMeshGarbage(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"ss", "sn"}, func(t *testing.T, kinds string) {
 		lines := 100_000
 		if testing.Short() || raceDetector {

@@ -13,6 +13,7 @@ import (
 // TestMeshManySubscriptions announces 10,000 subscriptions to a peer and then withdraws them. Half of them
 // exist before the peer joins.
 func TestMeshManySubscriptions(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"ss", "sn", "ns", "nn"}, func(t *testing.T, kinds string) {
 		const subscriptions = 10_000
 		m := newMesh(t, mesh.Options{Kinds: kinds})

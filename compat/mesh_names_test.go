@@ -13,6 +13,7 @@ import (
 
 // TestMeshNames connects two nodes with equal, different or missing cluster names.
 func TestMeshNames(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		what  string
 		names [2]string
@@ -72,6 +73,7 @@ func wantPeers(t *testing.T, n *mesh.Node, count int) {
 
 // TestMeshUnnamed forms a cluster from nodes without a cluster name.
 func TestMeshUnnamed(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		kinds    string
 		topology mesh.Topology
@@ -99,6 +101,7 @@ func TestMeshUnnamed(t *testing.T) {
 // TestMeshUnnamedGrows adds nodes to a busy unnamed cluster and checks that no message is lost. It applies
 // only to shoal, because nats-server closes its routes when it adopts another name.
 func TestMeshUnnamedGrows(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"ssss"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, Unnamed: true, Topology: func(i, _ int) []int {
 			return [][]int{nil, {0}, {1}, {0, 1, 2}}[i]
@@ -123,6 +126,7 @@ func TestMeshUnnamedGrows(t *testing.T) {
 
 // TestMeshAuthorization requires a password on routes, including routes to discovered peers.
 func TestMeshAuthorization(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"nsns", "ssss", "snnn"}, func(t *testing.T, kinds string) {
 		m := startMesh(t, mesh.Options{Kinds: kinds, Topology: mesh.Seed, User: "router", Password: "s3cret"})
 		meshProgram(t, m)
@@ -135,6 +139,7 @@ func TestMeshAuthorization(t *testing.T) {
 // TestMeshWrongPassword dials a peer with a wrong or missing password. The dialler may list the route until
 // the refusal arrives.
 func TestMeshWrongPassword(t *testing.T) {
+	t.Parallel()
 	for _, credentials := range []string{"router:wr0ng@", ""} {
 		forKinds(t, []string{"ss", "sn", "ns", "nn"}, func(t *testing.T, kinds string) {
 			t.Run(credentials, func(t *testing.T) {
@@ -196,6 +201,7 @@ func awaitSlowRefusals(t *testing.T, n *mesh.Node, began time.Time) {
 
 // TestMeshSameName checks that a node refuses a nats-server with the same server name.
 func TestMeshSameName(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"sn"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, Topology: mesh.Seed})
 		m.Nodes[1].Name = m.Nodes[0].Name
@@ -208,6 +214,7 @@ func TestMeshSameName(t *testing.T) {
 
 // TestMeshSelf starts a node whose only routes point to itself, under several host names.
 func TestMeshSelf(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"s", "n"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds})
 		n := m.Nodes[0]
@@ -243,6 +250,7 @@ func TestMeshSelf(t *testing.T) {
 // TestMeshUnreachable checks that a node logs an unreachable route with the text that the nats-server
 // documentation quotes, and connects once the peer starts.
 func TestMeshUnreachable(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"sn", "ss", "ns", "nn"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds})
 		must(t, m.Nodes[0].Start())
@@ -257,6 +265,7 @@ func TestMeshUnreachable(t *testing.T) {
 // TestMeshNoAdvertise sets --no_advertise on one of three nodes. That node must advertise neither its own
 // client address nor those of its peers.
 func TestMeshNoAdvertise(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"sns", "nsn", "sss", "nnn"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds})
 		hidden := m.Nodes[0]
@@ -279,6 +288,7 @@ func TestMeshNoAdvertise(t *testing.T) {
 
 // TestMeshAdvertise advertises client addresses that differ from the listen addresses.
 func TestMeshAdvertise(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"sns", "nsn", "sss", "nnn"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, Topology: mesh.Seed})
 		var want []string

@@ -12,6 +12,7 @@ import (
 
 // TestMeshPermissions restricts the subjects on routes, and changes the restrictions by reloading.
 func TestMeshPermissions(t *testing.T) {
+	t.Parallel()
 	const (
 		own        = `"fence.>", "_INBOX.>"` // subjects that the test harness needs
 		restricted = `cluster { permissions { import: ["open.*", ` + own + `], export: ["open.*", ` + own + `] } }`

@@ -20,6 +20,7 @@ const replyTimeout = time.Second
 
 // TestMesh runs meshProgram on many kinds of mesh, before and after one node is killed and restarted.
 func TestMesh(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		kinds    string
 		topology mesh.Topology
@@ -59,6 +60,7 @@ func TestMesh(t *testing.T) {
 // TestMeshJoinsThroughOtherKind adds a node whose only route points to a server of the other kind. No server
 // has a configured route to the new node.
 func TestMeshJoinsThroughOtherKind(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		kinds string
 		seed  int // index of the last node's seed

@@ -13,6 +13,7 @@ import (
 
 // TestMeshQueueRun sends 100,000 messages to a queue group with members on all nodes.
 func TestMeshQueueRun(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"nsns", "snnn", "ssss"}, func(t *testing.T, kinds string) {
 		messages := 100_000
 		if testing.Short() || raceDetector {
@@ -62,6 +63,7 @@ func TestMeshQueueRun(t *testing.T) {
 // TestMeshQueueChurn adds and removes queue members on all nodes while one member stays. No message may be
 // duplicated, or lost on its way to a member that has left.
 func TestMeshQueueChurn(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"nsns", "ssss", "nnsn"}, func(t *testing.T, kinds string) {
 		messages := 40_000
 		if testing.Short() || raceDetector {

@@ -15,6 +15,7 @@ import (
 // TestMeshReplace replaces the nodes of a mesh one by one with another kind of server, and then back. Clients
 // of the other nodes must not be affected.
 func TestMeshReplace(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct{ from, to string }{{"nnn", "sss"}, {"sss", "sss"}, {"nnn", "nnn"}} {
 		if *onlyKinds != "" && *onlyKinds != test.from {
 			continue
@@ -154,6 +155,7 @@ func (w *workload) stop(t *testing.T, m *mesh.Mesh) {
 // guarantees delivery to remote subscribers, because it accepts clients only after it has learned their
 // interest.
 func TestMeshFirstPublish(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		kinds  string
 		victim int

@@ -13,6 +13,7 @@ import (
 // TestMeshSimultaneousDial repeatedly starts two nodes that dial each other at the same time. They must
 // settle on one stable route, or on one pool if both are nats-servers.
 func TestMeshSimultaneousDial(t *testing.T) {
+	t.Parallel()
 	const rounds = 10
 	for _, kinds := range []string{"sn", "ss", "nn"} {
 		if *onlyKinds != "" && *onlyKinds != kinds {
@@ -76,6 +77,7 @@ func awaitQuiet(t *testing.T, m *mesh.Mesh) map[string][]string {
 
 // TestMeshLarge makes a mesh of nine nodes that know only the first one.
 func TestMeshLarge(t *testing.T) {
+	t.Parallel()
 	forKinds(t, []string{"sssssssss"}, func(t *testing.T, kinds string) {
 		m := newMesh(t, mesh.Options{Kinds: kinds, Topology: mesh.Seed})
 		began := time.Now()

@@ -15,6 +15,7 @@ import (
 // TestMeshCrash kills a node. Its peers must drop its addresses and interest immediately, and the mesh must
 // recover when it restarts.
 func TestMeshCrash(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		kinds  string
 		victim int
@@ -101,6 +102,7 @@ func awaitAddresses(t *testing.T, watchers []*mesh.Watcher, nodes []*mesh.Node) 
 // TestMeshStop stops a node with SIGTERM or SIGINT. Its clients are disconnected immediately, and its peers
 // remove it.
 func TestMeshStop(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		kinds string
 		stop  func(*mesh.Node) error
@@ -138,6 +140,7 @@ func TestMeshStop(t *testing.T) {
 // keeps serving. Its clients are notified and later disconnected. It exits cleanly even after a SIGTERM. Only
 // shoal also moves queue messages to members on other nodes.
 func TestMeshLameDuck(t *testing.T) {
+	t.Parallel()
 	const grace = time.Second
 	for _, test := range []struct {
 		kinds  string

@@ -26,6 +26,7 @@ no_auth_user: a
 // subject formats, and names that contain the separator "@". Clients must see the original subject, and their
 // acknowledgements must arrive.
 func TestMeshStreams(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]string{
 		"short replies": "",
 		"long replies":  "feature_flags { js_ack_fc_v2: true }\n",

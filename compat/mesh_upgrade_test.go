@@ -239,6 +239,7 @@ func (c *pageClients) settle(nc *nats.Conn) {
 // TestUpgradePage follows the page: it starts two servers and a temporary third, then replaces the first two
 // in turn. The page sets no cluster name, so nats-servers renegotiate the name whenever a server joins.
 func TestUpgradePage(t *testing.T) {
+	t.Parallel()
 	shoal := underTest()
 	for _, test := range []struct {
 		name             string
@@ -298,6 +299,7 @@ func TestUpgradePage(t *testing.T) {
 
 // TestSeedServersPage follows the page's second example, in which all servers know only the seed.
 func TestSeedServersPage(t *testing.T) {
+	t.Parallel()
 	shoal := underTest()
 	for name, kinds := range map[string][3]broker.Kind{
 		"shoal":            {shoal, shoal, shoal},

@@ -4,12 +4,14 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -26,6 +28,7 @@ const nodeTimeout = 2 * time.Minute
 
 // TestNode runs programs written with the client libraries for Node.js.
 func TestNode(t *testing.T) {
+	t.Parallel()
 	installNodeLibraries(t)
 	for _, library := range nodeLibraries {
 		t.Run(filepath.Base(library), func(t *testing.T) {
@@ -51,6 +54,7 @@ func runNode(t *testing.T, note func(string, ...any), arguments ...string) {
 
 // TestNodeReconnect kills and restarts the server of a Node.js program.
 func TestNodeReconnect(t *testing.T) {
+	t.Parallel()
 	installNodeLibraries(t)
 	for _, library := range nodeLibraries {
 		for _, kind := range []broker.Kind{broker.Oracle, underTest()} {
@@ -81,6 +85,7 @@ func TestNodeReconnect(t *testing.T) {
 // TestNodeFailover gives a Node.js program the URLs of a full server and a free one. It must connect to the
 // free one. With nats-server, the program would exit after a timeout.
 func TestNodeFailover(t *testing.T) {
+	t.Parallel()
 	installNodeLibraries(t)
 	full := startServer(t, broker.Shoal, broker.Settings{"max_connections": "1"})
 	other := startServer(t, broker.Shoal, nil)
@@ -114,19 +119,27 @@ func installNodeLibraries(t *testing.T) {
 			t.Skipf("Node.js is not installed: %v", err)
 		}
 	}
-	// npm records the installed packages in a second lock file.
+	must(t, npmInstall())
+}
+
+// npmInstall runs only once, because parallel tests share node_modules.
+var npmInstall = sync.OnceValue(func() error {
 	wanted, err := os.Stat("nodejs/package-lock.json")
-	must(t, err)
+	if err != nil {
+		return err
+	}
+	// npm records the installed packages in a second lock file.
 	installed, err := os.Stat("nodejs/node_modules/.package-lock.json")
 	if err == nil && installed.ModTime().After(wanted.ModTime()) {
-		return
+		return nil
 	}
 	install := exec.Command("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts")
 	install.Dir = "nodejs"
 	if output, err := install.CombinedOutput(); err != nil {
-		t.Fatalf("npm ci: %v\n%s", err, output)
+		return fmt.Errorf("npm ci: %w\n%s", err, output)
 	}
-}
+	return nil
+})
 
 // startNode starts the Node.js program. Call wait after reading all output. It fails the test if the program
 // fails or times out.

@@ -13,13 +13,20 @@ var conversations = flag.Int("conversations", 100, "how many random conversation
 
 // TestRandomConversations compares both servers on generated scripts. Repeat a failure with -seed. Its logged
 // text can be saved as a script.
-func TestRandomConversations(t *testing.T) { compareGenerated(t, *conversations, script.Generate) }
+func TestRandomConversations(t *testing.T) {
+	t.Parallel()
+	compareGenerated(t, *conversations, script.Generate)
+}
 
 // TestRandomRoutes compares both servers on generated scripts with peers.
-func TestRandomRoutes(t *testing.T) { compareGenerated(t, *conversations/4, script.GenerateRoutes) }
+func TestRandomRoutes(t *testing.T) {
+	t.Parallel()
+	compareGenerated(t, *conversations/4, script.GenerateRoutes)
+}
 
 // TestRandomPermissions compares both servers on generated scripts with restricted users.
 func TestRandomPermissions(t *testing.T) {
+	t.Parallel()
 	compareGenerated(t, *conversations, script.GeneratePermissions)
 }
 

@@ -1,17 +1,20 @@
 package compat
 
 import (
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"shoal/compat/internal/broker"
+	"shoal/compat/internal/mesh"
 	"shoal/compat/internal/script"
 )
 
@@ -25,13 +28,22 @@ const randomCuts = 3
 
 // TestScripts plays each script against nats-server, then against the server under test with the input split
 // in several ways. The responses must be identical.
-func TestScripts(t *testing.T) { playFiles(t, "testdata/scripts/*.txt") }
+func TestScripts(t *testing.T) {
+	t.Parallel()
+	playFiles(t, "testdata/scripts/*.txt")
+}
 
 // TestRouteScripts is like TestScripts for scripts with peers.
-func TestRouteScripts(t *testing.T) { playFiles(t, "testdata/routes/*.txt") }
+func TestRouteScripts(t *testing.T) {
+	t.Parallel()
+	playFiles(t, "testdata/routes/*.txt")
+}
 
 // TestAuthScripts is like TestScripts for scripts with a config file.
-func TestAuthScripts(t *testing.T) { playFiles(t, "testdata/auth/*.txt") }
+func TestAuthScripts(t *testing.T) {
+	t.Parallel()
+	playFiles(t, "testdata/auth/*.txt")
+}
 
 func playFiles(t *testing.T, pattern string) {
 	files, err := filepath.Glob(pattern)
@@ -60,6 +72,7 @@ func playFiles(t *testing.T, pattern string) {
 // TestScriptsOverWebSocket plays the client scripts over WebSocket. Both servers must respond as they do over
 // TCP.
 func TestScriptsOverWebSocket(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("testdata/scripts/*.txt")
 	must(t, err)
 	for _, file := range files {
@@ -117,8 +130,12 @@ func compare(t *testing.T, s *script.Script) {
 	case s.Routed():
 		all = all[:3]
 	}
+	play := func(cut script.Cut) (script.Transcript, error) { return replay(underTest(), s, cut) }
+	if underTest().Name == broker.Shoal.Name && !leavesState(s, oracle) {
+		play = replayOnOneServer(t, s)
+	}
 	for _, cut := range all {
-		got, err := replay(underTest(), s, cut)
+		got, err := play(cut)
 		switch {
 		case err != nil:
 			t.Fatalf("%s: %v", cut.Name, err)
@@ -126,6 +143,43 @@ func compare(t *testing.T, s *script.Script) {
 			t.Fatalf("%s: %s", cut.Name, oracle.Diff(got))
 		}
 	}
+}
+
+// leavesState reports whether one replay could affect the next on the same server. A server remembers peers and
+// failed logins, and a client counts towards its account's limit for a moment after it has been removed.
+func leavesState(s *script.Script, transcript script.Transcript) bool {
+	return s.Routed() || strings.Contains(transcript.String(), "-ERR 'Auth") || strings.Contains(s.Settings.String(), "max_conn")
+}
+
+// replayOnOneServer starts one server for all replays of a script, because a start costs more than a replay.
+// The function that it returns plays the script, and waits until the server has removed the script's clients.
+func replayOnOneServer(t *testing.T, s *script.Script) func(script.Cut) (script.Transcript, error) {
+	server := startServer(t, broker.Shoal, s.Settings.With("http_port", "-1"))
+	return func(cut script.Cut) (script.Transcript, error) {
+		transcript, err := s.Play(target(server), cut)
+		if err != nil {
+			return transcript, err
+		}
+		return transcript, mesh.Poll(testTimeout, func() error { return checkNoClients(server) })
+	}
+}
+
+// checkNoClients returns an error if the server has clients or subscriptions.
+func checkNoClients(server *broker.Server) error {
+	client := http.Client{Timeout: testTimeout}
+	response, err := client.Get(server.Monitor + "/varz")
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	var varz mesh.Varz
+	if err := json.NewDecoder(response.Body).Decode(&varz); err != nil {
+		return fmt.Errorf("/varz: %w", err)
+	}
+	if varz.Connections > 0 || varz.Subscriptions > 0 {
+		return fmt.Errorf("the server still has %d clients and %d subscriptions", varz.Connections, varz.Subscriptions)
+	}
+	return nil
 }
 
 // cuts returns the ways to split the input for the server under test.

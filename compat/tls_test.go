@@ -36,6 +36,7 @@ func issue(t *testing.T, a *certtest.Authority, name string) certtest.Certificat
 
 // TestTLSClients tries every client TLS configuration against every server TLS configuration.
 func TestTLSClients(t *testing.T) {
+	t.Parallel()
 	a, others := authority(t), authority(t)
 	server, alice, bob := issue(t, a, "server"), issue(t, a, "alice"), issue(t, a, "bob")
 	stranger := issue(t, others, "alice")

@@ -30,6 +30,7 @@ func webSocket(more string) broker.Settings {
 
 // TestWebSocketClients runs some of the programs written with nats.go over WebSocket.
 func TestWebSocketClients(t *testing.T) {
+	t.Parallel()
 	for name, more := range map[string]string{"plain": "", "compressed": "compression: true"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -56,6 +57,7 @@ func TestWebSocketClients(t *testing.T) {
 
 // TestNodeWebSocket runs the programs for Node.js over WebSocket.
 func TestNodeWebSocket(t *testing.T) {
+	t.Parallel()
 	installNodeLibraries(t)
 	for name, more := range map[string]string{"plain": "", "compressed": "compression: true"} {
 		t.Run(name, func(t *testing.T) {

@@ -107,7 +107,9 @@ func TestHolder(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer h.close()
-			h.timeout = 2 * time.Second
+			if c.want == "lost" {
+				h.timeout = 2 * time.Second // only this case waits for the timeout
+			}
 			err = h.verify(t.Context(), second)
 			var bad *faultError
 			switch {

@@ -130,7 +130,7 @@ func launch(kind Kind, dir string, arguments []string) (*Server, error) {
 
 // WaitReady polls for the ports file, which a server writes when it accepts clients.
 func (s *Server) WaitReady() error {
-	tick := time.NewTicker(2 * time.Millisecond)
+	tick := time.NewTicker(8 * time.Millisecond)
 	defer tick.Stop()
 	deadline := time.After(startTimeout)
 	for !s.readPorts() {

@@ -35,6 +35,7 @@ var settingFlags = map[string]string{
 	"server_name":             "--server_name",
 	"client_advertise":        "--client_advertise",
 	"port":                    "--port",
+	"http_port":               "--http_port",
 	"cluster_name":            "--cluster_name",
 	"cluster_listen":          "--cluster",
 	"cluster_user":            "--cluster",

@@ -175,12 +175,12 @@ func later(a, b time.Time) time.Time {
 // It returns the time from start until the last pair began to succeed. It retries connecting, because a
 // restarted node may not accept clients yet.
 func awaitMesh(nodes []*lab.Node, start time.Time, settle, timeout time.Duration) (Seconds, error) {
-	m := &meshProbe{okSince: make([][]time.Time, len(nodes)), stop: make(chan struct{})}
+	m := &meshProbe{streaks: make([][]streak, len(nodes)), stop: make(chan struct{})}
 	defer m.close()
 	deadline := time.Now().Add(timeout)
 	clients := make([]*nats.Conn, len(nodes))
 	for i, n := range nodes {
-		m.okSince[i] = make([]time.Time, len(nodes))
+		m.streaks[i] = make([]streak, len(nodes))
 		for {
 			nc, err := n.Connect(nats.Timeout(time.Second))
 			if err == nil {
@@ -201,7 +201,7 @@ func awaitMesh(nodes []*lab.Node, start time.Time, settle, timeout time.Duration
 	for i := range nodes {
 		for j := range nodes {
 			if i != j {
-				m.wg.Go(func() { m.requestLoop(clients[i], fence(nodes[j]), &m.okSince[i][j]) })
+				m.wg.Go(func() { m.requestLoop(clients[i], fence(nodes[j]), &m.streaks[i][j]) })
 			}
 		}
 	}
@@ -223,18 +223,30 @@ type meshProbe struct {
 	wg      sync.WaitGroup
 
 	mutex   sync.Mutex
-	okSince [][]time.Time // since when requests from node i to node j succeed; zero while they fail
+	streaks [][]streak // for requests from node i to node j
 }
 
-func (m *meshProbe) requestLoop(nc *nats.Conn, subject string, okSince *time.Time) {
+// streak holds the times of the first and the last response in a series without failures. It is zero while
+// requests fail.
+type streak struct{ first, last time.Time }
+
+func (m *meshProbe) requestLoop(nc *nats.Conn, subject string, s *streak) {
 	for {
-		_, err := nc.Request(subject, nil, 300*time.Millisecond)
+		// A short timeout finds the start of a streak precisely. A long one keeps a slow response on a busy
+		// machine from ending it.
+		timeout := 300 * time.Millisecond
+		if !s.first.IsZero() {
+			timeout = 2 * maxLatency
+		}
+		_, err := nc.Request(subject, nil, timeout)
 		m.mutex.Lock()
 		switch {
 		case err != nil:
-			*okSince = time.Time{}
-		case okSince.IsZero():
-			*okSince = time.Now()
+			*s = streak{}
+		case s.first.IsZero():
+			s.first = time.Now()
+		default:
+			s.last = time.Now()
 		}
 		m.mutex.Unlock()
 		select {
@@ -248,23 +260,30 @@ func (m *meshProbe) requestLoop(nc *nats.Conn, subject string, okSince *time.Tim
 func (m *meshProbe) settled(settle time.Duration) (last time.Time, ok bool) {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	for i, row := range m.okSince {
-		for j, at := range row {
-			if i != j && at.IsZero() {
+	for i, row := range m.streaks {
+		for j, s := range row {
+			if i != j && s.first.IsZero() {
 				return last, false
 			}
-			last = later(last, at)
+			last = later(last, s.first)
 		}
 	}
-	return last, time.Since(last) > settle
+	for i, row := range m.streaks {
+		for j, s := range row {
+			if i != j && s.last.Sub(last) < settle {
+				return last, false
+			}
+		}
+	}
+	return last, true
 }
 
 func (m *meshProbe) describe(nodes []*lab.Node) (text string) {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	for i, row := range m.okSince {
-		for j, at := range row {
-			if i != j && at.IsZero() {
+	for i, row := range m.streaks {
+		for j, s := range row {
+			if i != j && s.first.IsZero() {
 				text += fmt.Sprintf("%s gets no answer from %s; ", nodes[i].Name, nodes[j].Name)
 			}
 		}

@@ -152,18 +152,16 @@ func (m *Mesh) AwaitRoutes(timeout time.Duration) error {
 	return Poll(timeout, m.routesComplete)
 }
 
-// Poll calls check until it succeeds or the timeout expires.
+// Poll calls check until it succeeds or the timeout expires. It backs off, because most checks query servers.
 func Poll(timeout time.Duration, check func() error) error {
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
 	deadline := time.After(timeout)
-	for {
+	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		err := check()
 		if err == nil {
 			return nil
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(pause):
 		case <-deadline:
 			return fmt.Errorf("not within %v: %w", timeout, err)
 		}

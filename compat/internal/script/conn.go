@@ -79,7 +79,7 @@ func dialWebSocket(addr string) (net.Conn, error) {
 // record reads until the end of the connection.
 func (c *conn) record() {
 	var pending []byte
-	buffer := make([]byte, 64<<10)
+	buffer := make([]byte, 8<<10)
 	for {
 		n, err := c.socket.Read(buffer)
 		pending = append(pending, buffer[:n]...)

@@ -1,6 +1,7 @@
-package compat
+package chaos_test
 
 import (
+	"fmt"
 	"os"
 	"sync"
 	"testing"
@@ -12,16 +13,32 @@ import (
 )
 
 // These tests run the scenarios of scripts/chaos once, with shorter faults. The time limits are at least ten
-// times the values on an idle machine.
+// times the values on an idle machine. The test process relays the nodes' packets and measures latency, so it
+// runs no other tests.
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "chaos-build-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	defer os.RemoveAll(dir)
+	broker.UseBuildDir(dir)
+	m.Run()
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 var checkLab = sync.OnceValue(lab.Check)
 
 // chaosContestant returns shoal as a contestant and marks the test as parallel. It skips the test if the
 // machine cannot run a lab, except in CI.
 func chaosContestant(t *testing.T) chaos.Contestant {
-	if underTest().Name != broker.Shoal.Name {
-		t.Skip("only shoal gossips")
-	}
 	if err := checkLab(); err != nil {
 		if os.Getenv("CI") == "true" {
 			t.Fatal("cannot create the lab network: ", err)
@@ -29,7 +46,7 @@ func chaosContestant(t *testing.T) chaos.Contestant {
 		t.Skip("cannot create the lab network: ", err)
 	}
 	t.Parallel()
-	return chaos.Contestant{Name: "shoal", Kind: underTest()}
+	return chaos.Contestant{Name: "shoal", Kind: broker.Shoal}
 }
 
 // chaosSettings keep all tests of this file together under a minute, even one after the other.
