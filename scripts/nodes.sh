@@ -73,7 +73,7 @@ wait_for() {
 	local end=$((SECONDS + deadline))
 	until "$@"; do
 		((SECONDS < end)) || return 1
-		sleep 0.05
+		sleep 0.1
 	done
 }
 
