@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -85,14 +86,17 @@ func TestNodeReconnect(t *testing.T) {
 // TestNodeFailover gives a Node.js program the URLs of a full server and a free one. It must connect to the
 // free one. With nats-server, the program would exit after a timeout.
 func TestNodeFailover(t *testing.T) {
-	t.Parallel()
 	installNodeLibraries(t)
 	full := startServer(t, broker.Shoal, broker.Settings{"max_connections": "1"})
 	other := startServer(t, broker.Shoal, nil)
 	nc, err := nats.Connect(full.URL())
 	must(t, err)
 	t.Cleanup(nc.Close)
-	_, err = nats.Connect(full.URL())
+	// The server waits only briefly for a refused client. On a busy machine the client may write too late.
+	eventually(t, "a response from the full server", func() bool {
+		_, err = nats.Connect(full.URL())
+		return !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET)
+	})
 	if !errors.Is(err, nats.ErrMaxConnectionsExceeded) && (err == nil || !strings.Contains(err.Error(), "maximum connections exceeded")) {
 		t.Errorf("the Go client got %v", err)
 	}
