@@ -142,7 +142,7 @@ func TestMistakes(t *testing.T) {
 		{"--cluster on", "--cluster: takes a URL, write nats://:6222"},
 		{"--cluster nats://a:0", `--cluster: "nats://a:0": 0 is not a port, use 1 to 65535`},
 		{"--cluster a:1 --cluster_listen b:1", "--cluster_listen: is given twice, also as --cluster"},
-		{"--cluster a:1 --cluster_name _", "--cluster_name: the name _ is reserved, take another"},
+		{"--cluster a:1 --cluster_name _", "--cluster_name: the name _ is reserved, choose another"},
 		{"--cluster a:1 --cluster_advertise h:x", `--cluster_advertise: "x" is not a port`},
 		{"--connect_retries -1", "--connect_retries: -1 is too small, use at least 0"},
 		{"--cluster a:1 --pool_size 65", "--pool_size: 65 is not from 0 to 64"},
@@ -154,7 +154,7 @@ func TestMistakes(t *testing.T) {
 		{"-a 127.0.0.1 -p -1 --cluster nats://192.0.2.1:-1", "--cluster: 192.0.2.1 is not an address of this machine"},
 
 		{"--config=", "--config: is empty, leave it out to run without a file"},
-		{"--cluster a:1 --join a --no_gossip", "--join: there is nobody to join without gossip, leave --no_gossip out"},
+		{"--cluster a:1 --join a --no_gossip", "--join: it needs gossip, remove --no_gossip"},
 		{"--cluster a:1 --join nats://u:s3cret@a", `--join: "nats://xxxxx@a": takes no user and password, the cluster's credentials are used`},
 		{"--cluster a:1 --join http://a", `--join: "http://a": "http" is not a route scheme, write nats://`},
 		{"--cluster a:1 --join a:x", `--join: "a:x": is not a URL, write nats://host:6222, and in a user or password %40 for @, ` +

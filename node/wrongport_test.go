@@ -21,8 +21,8 @@ func TestWrongPort(t *testing.T) {
 	leaf := serveInfo(t, `"ip":"127.0.0.1:7422","client_id":7,"cluster":"x"`)
 	for _, tt := range []struct{ name, addr, want string }{
 		{"single server", lone, "it is a port for clients, and that server has no cluster port"},
-		{"cluster member", member, "it is a port for clients, take the cluster port"},
-		{"leaf port", leaf, "it is a port for leaf nodes, take the cluster port"},
+		{"cluster member", member, "it is a port for clients, use the cluster port"},
+		{"leaf port", leaf, "it is a port for leaf nodes, use the cluster port"},
 	} {
 		for _, cluster := range []ClusterOptions{
 			{Join: []string{tt.addr}, GossipProfile: membership.Local},

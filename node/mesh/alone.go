@@ -14,48 +14,48 @@ import (
 )
 
 const (
-	// aloneAfter is how long a node may look for others before it says that it has found nobody, and aloneEvery how
-	// often it says so.
-	aloneAfter = 10 * time.Second
-	aloneEvery = time.Minute
-	// ownSeedAfter is how long the others may take to find a node that was told to join itself, before it says so.
+	// A server that finds no peer logs that after aloneAfter, and again every aloneLogInterval.
+	aloneAfter       = 10 * time.Second
+	aloneLogInterval = time.Minute
+	// ownSeedAfter is how long a server that is its own only seed waits for peers before it logs that.
 	ownSeedAfter = 3 * time.Second
 )
 
-// alone is whether the node was told of others and has found nobody. It serves clients all the same, since somebody has to
-// be the first, but they reach nobody else's.
+// alone detects that none of the configured peers is reachable. The server still serves clients, because one
+// server has to start first.
 type alone struct {
-	why  atomic.Pointer[string] // nil if the node is not alone
-	dial atomic.Pointer[string] // why the last attempt to get a route has failed
+	reason    atomic.Pointer[string] // nil if the server is not alone
+	dialError atomic.Pointer[string] // the last dial error
 
 	// The rest belongs to the goroutine of peerLog.
 	since, logged time.Time
-	ownSeed       time.Time // since when the node has found only itself in join
-	ownSeedTold   bool      // or there is no need to
-	onPurpose     bool      // all others have said goodbye, so that somebody wants it to be alone
+	ownSeed       time.Time // since when the seeds have led only to this server
+	ownSeedLogged bool      // also set if a peer has connected
+	onPurpose     bool      // all peers have said goodbye
 }
 
-// failed notes why an attempt to get a route has failed.
-func (a *alone) failed(addr string, err error) {
+// recordFailure stores the last dial error.
+func (a *alone) recordFailure(addr string, err error) {
 	text := addr + ": " + err.Error()
-	a.dial.Store(&text)
+	a.dialError.Store(&text)
 }
 
-// update looks at the routes that there are, and says so in the log if there have been none for long.
-func (a *alone) update(n *Mesh, now time.Time) {
-	named, last := "", "" // looked for only where it counts, as members change all the time while a cluster starts
-	if len(n.routes.list()) > 0 {
+// update checks whether the server is alone, and logs it after a while.
+func (a *alone) update(m *Mesh, now time.Time) {
+	setting, last := "", "" // computed only when needed, because members change constantly while a cluster starts
+	if len(m.routes.perPeer()) > 0 {
 		a.onPurpose = false
-	} else if a.onPurpose = a.onPurpose || n.peerLog.allLeft(); !a.onPurpose {
-		named, last = a.lastFailure(n)
+	} else if a.onPurpose = a.onPurpose || m.peerLog.allLeft(); !a.onPurpose {
+		setting, last = a.lastFailure(m)
 	}
-	a.note(n.log, named, last, now)
+	a.record(m.log, setting, last, now)
 }
 
-// note notes why the last attempt to reach the servers that a setting names has failed, empty if the node is not alone.
-func (a *alone) note(log *slog.Logger, named, last string, now time.Time) {
+// record updates the state and the log. last is the last error for the servers in setting, or empty if this
+// server is not alone.
+func (a *alone) record(log *slog.Logger, setting, last string, now time.Time) {
 	if last == "" {
-		if a.why.Swap(nil) != nil {
+		if a.reason.Swap(nil) != nil {
 			log.Info("This server is not alone any more")
 		}
 		a.since, a.logged = time.Time{}, time.Time{}
@@ -67,60 +67,60 @@ func (a *alone) note(log *slog.Logger, named, last string, now time.Time) {
 	if now.Sub(a.since) < aloneAfter {
 		return
 	}
-	why := fmt.Sprintf("none of the servers in %s could be joined; the last attempt: %s", named, last)
-	a.why.Store(&why)
-	if now.Sub(a.logged) >= aloneEvery {
+	why := fmt.Sprintf("none of the servers in %s could be joined; the last attempt: %s", setting, last)
+	a.reason.Store(&why)
+	if now.Sub(a.logged) >= aloneLogInterval {
 		a.logged = now
-		log.Error("This server is alone, its clients reach nobody else's: " + why)
+		log.Error("This server is alone, its clients cannot reach clients of other servers: " + why)
 	}
 }
 
-// checkSeeds says once that join names nobody but the node itself, unless others have found it. That is how the first server
-// of a cluster may be started, or somebody has forgotten that the other one needs a cluster port as well.
-func (a *alone) checkSeeds(n *Mesh, now time.Time) {
-	c, seeds := n.members.cluster.Load(), n.options().Cluster.Join
+// checkSeeds logs once that the only seed is this server, unless a peer has connected. That is normal for the
+// first server, but the operator may also have forgotten the other server's cluster port.
+func (a *alone) checkSeeds(m *Mesh, now time.Time) {
+	c, seeds := m.members.cluster.Load(), m.options().Cluster.Join
 	switch {
-	case a.ownSeedTold || c == nil || len(seeds) == 0:
-	case len(n.routes.list()) > 0:
-		a.ownSeedTold = true
+	case a.ownSeedLogged || c == nil || len(seeds) == 0:
+	case len(m.routes.perPeer()) > 0:
+		a.ownSeedLogged = true
 	case !c.IsOwnSeed():
 		a.ownSeed = time.Time{}
 	case a.ownSeed.IsZero():
 		a.ownSeed = now
 	case now.Sub(a.ownSeed) >= ownSeedAfter:
-		a.ownSeedTold = true
+		a.ownSeedLogged = true
 		level := slog.LevelWarn
-		if slices.ContainsFunc(seeds, isName) {
-			level = slog.LevelInfo // it may lead to others as soon as they are started
+		if slices.ContainsFunc(seeds, isHostName) {
+			level = slog.LevelInfo // the name may resolve to other servers once they start
 		}
-		n.log.Log(context.Background(), level, fmt.Sprintf("This server is alone: --join %s is this server itself; "+
+		m.log.Log(context.Background(), level, fmt.Sprintf("This server is alone: --join %s is this server itself; "+
 			"start the others with --join or --cluster as well", strings.Join(seeds, ",")))
 	}
 }
 
-// isName reports whether an address in join is a name that may lead elsewhere.
-func isName(seed string) bool {
+// isHostName reports whether a seed is a name that may resolve to other machines.
+func isHostName(seed string) bool {
 	host := membership.SeedHost(seed)
 	return host != "localhost" && net.ParseIP(host) == nil
 }
 
-// lastFailure returns the setting that names other servers, and why none of them was reached, empty if there is no such
-// setting or it is not known yet.
-func (a *alone) lastFailure(n *Mesh) (named, why string) {
-	if c := n.members.cluster.Load(); c != nil && len(n.options().Cluster.Join) > 0 {
+// lastFailure returns the setting that lists other servers, and the last error in reaching them. Both are
+// empty if nothing has failed.
+func (a *alone) lastFailure(m *Mesh) (setting, why string) {
+	if c := m.members.cluster.Load(); c != nil && len(m.options().Cluster.Join) > 0 {
 		if last := c.Health().LastJoinError; last != "" {
 			return "join", last
 		}
 	}
-	if last := a.dial.Load(); last != nil && n.targets.unanswered() {
+	if last := a.dialError.Load(); last != nil && m.targets.allFailing() {
 		return "routes", *last
 	}
 	return "", ""
 }
 
-// Alone returns why the node has no peers although it was told of some, empty if that is not so.
-func (n *Mesh) Alone() string {
-	if why := n.members.alone.why.Load(); why != nil {
+// Alone returns why the server reaches none of its configured peers, or "" if it is not alone.
+func (m *Mesh) Alone() string {
+	if why := m.members.alone.reason.Load(); why != nil {
 		return *why
 	}
 	return ""

@@ -12,16 +12,16 @@ import (
 	"shoal/wire"
 )
 
-// clusterName is the name of the cluster that the node belongs to. Without a configured one it is
-// invented, and gives way to that of others: first to one that somebody has configured, then to the
-// greater of two that were invented. So all nodes come to agree.
+// clusterName is the current name of the cluster. Without a configured name, the server generates one. A
+// configured name wins over a generated one, and of two generated names the greater wins, so all servers
+// converge.
 //
-// nats-server has the same rule, but drops routes over it. Between shoal nodes an invented name
-// keeps nobody apart, and a new one is simply announced.
+// nats-server has the same rule, but drops its routes when the name changes. Shoal nodes keep them and
+// announce the new name.
 type clusterName struct {
 	mu    sync.Mutex // guards the rest
 	name  string
-	fixed bool // configured, here or on the peer that it was adopted from
+	fixed bool // configured on this server or on a peer
 }
 
 func (c *clusterName) init(configured string) {
@@ -37,13 +37,12 @@ func (c *clusterName) get() (name string, fixed bool) {
 	return c.name, c.fixed
 }
 
-// meet compares with the name of a peer, which may be fixed or not. yields says that the peer will
-// adopt the name of this node if it has to; otherwise it has to come back under that name. It reports
-// whether the node has adopted the name of the peer, and an error if the two may not form a route.
-func (c *clusterName) meet(name string, fixed, yields bool) (adopted bool, err error) {
+// merge adopts a peer's cluster name if that wins, and returns an error if the names rule out a route. yields
+// is true if the peer can adopt this server's name without reconnecting.
+func (c *clusterName) merge(name string, fixed, yields bool) (adopted bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	next, nextFixed, err := c.after(name, fixed, yields)
+	next, nextFixed, err := c.previewLocked(name, fixed, yields)
 	if err != nil {
 		return false, err
 	}
@@ -52,15 +51,15 @@ func (c *clusterName) meet(name string, fixed, yields bool) (adopted bool, err e
 	return adopted, nil
 }
 
-// preview returns the name that the node will have if it meets that peer.
+// preview returns the name that merge would choose, and changes nothing.
 func (c *clusterName) preview(name string, fixed, yields bool) (next string, nextFixed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.after(name, fixed, yields)
+	return c.previewLocked(name, fixed, yields)
 }
 
-// after is preview for a caller that holds the lock.
-func (c *clusterName) after(name string, fixed, yields bool) (next string, nextFixed bool, err error) {
+// previewLocked is preview for a caller that holds the lock.
+func (c *clusterName) previewLocked(name string, fixed, yields bool) (next string, nextFixed bool, err error) {
 	switch {
 	case name == c.name:
 		return name, c.fixed || fixed, nil
@@ -73,29 +72,28 @@ func (c *clusterName) after(name string, fixed, yields bool) (next string, nextF
 	return c.name, c.fixed, nil
 }
 
-// meet compares the names of the clusters. If the node takes over the name of its peer, that is
-// announced to the others.
-func (r *route) meet(name string, fixed, yields bool) error {
-	adopted, err := r.mesh.cluster.meet(name, fixed, yields)
+// mergeClusterName merges the peer's cluster name, and announces a change to the other peers.
+func (r *route) mergeClusterName(name string, fixed, yields bool) error {
+	adopted, err := r.mesh.cluster.merge(name, fixed, yields)
 	if adopted {
-		level := slog.LevelDebug // an invented name says nothing to anybody
+		level := slog.LevelDebug // a generated name means nothing to the operator
 		if fixed {
 			level = slog.LevelInfo
 		}
 		r.Log(level, "The cluster is called "+strconv.Quote(name))
-		r.mesh.routes.renamed(r)
+		r.mesh.routes.announceClusterName(r)
 	}
 	return err
 }
 
-// commonName returns the name that the cluster has for both sides. The node adopts it only when the other side
-// is known to belong to the cluster, see acquainted.
+// commonName returns the cluster name that both sides will use. It is adopted only after authentication; see
+// finishHandshake.
 func (r *route) commonName(info *wire.ServerInfo) (name string, fixed bool, err error) {
 	if info.Cluster == "" {
 		name, fixed = r.mesh.cluster.get()
 		return name, fixed, nil
 	}
-	// A server that was dialled has yet to see the name of this node.
+	// A dialed server has not seen this server's cluster name yet, so it can still adopt it.
 	return r.mesh.cluster.preview(info.Cluster, hasFixedName(info), isShoal(info) || r.attempt != nil)
 }
 
@@ -105,10 +103,10 @@ func (r *route) joinCluster() error {
 	if peer.Cluster == "" {
 		return nil
 	}
-	return r.meet(peer.Cluster, hasFixedName(peer), r.isShoal || r.attempt != nil)
+	return r.mergeClusterName(peer.Cluster, hasFixedName(peer), r.isShoal || r.attempt != nil)
 }
 
-// hasFixedName reports whether somebody has configured the name of the cluster that a server tells.
+// hasFixedName reports whether the cluster name in info is configured.
 func hasFixedName(info *wire.ServerInfo) bool {
 	if isShoal(info) {
 		return info.Shoal.ClusterConfigured

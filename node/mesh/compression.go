@@ -7,13 +7,13 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// Modes of compression of a route. What is sent is a stream in the format of S2, flushed with every
-// batch. Each side chooses how hard its own encoder tries.
+// The compression modes of a route. The data is in S2 format and is flushed after every batch. Each side
+// chooses the level of its own encoder.
 const (
 	CompressionOff          = "off"             // never
 	CompressionAccept       = "accept"          // if the peer wants it
-	CompressionAuto         = "s2_auto"         // as the round trip suggests
-	CompressionUncompressed = "s2_uncompressed" // the format, but no effort
+	CompressionAuto         = "s2_auto"         // the level depends on the round trip time
+	CompressionUncompressed = "s2_uncompressed" // S2 framing only
 	CompressionFast         = "s2_fast"
 	CompressionBetter       = "s2_better"
 	CompressionBest         = "s2_best"
@@ -31,7 +31,7 @@ func validCompression(mode string) bool {
 	return wantsCompression(mode)
 }
 
-// wantsCompression reports whether a side that has this mode asks for compression.
+// wantsCompression reports whether mode asks for compression.
 func wantsCompression(mode string) bool {
 	switch mode {
 	case CompressionAuto, CompressionUncompressed, CompressionFast, CompressionBetter, CompressionBest:
@@ -40,8 +40,8 @@ func wantsCompression(mode string) bool {
 	return false
 }
 
-// negotiateCompression returns the mode that two sides agree on, as the dialling one announces it.
-// A peer that knows no compression says nothing, or "not supported".
+// negotiateCompression returns the agreed mode, as the dialer announces it. A peer without compression sends
+// "" or "not supported".
 func negotiateCompression(ours, theirs string) (mode string, err error) {
 	switch theirs {
 	case "", "not supported":
@@ -62,14 +62,14 @@ func negotiateCompression(ours, theirs string) (mode string, err error) {
 	return CompressionOff, nil
 }
 
-// Round trips up to which s2_auto tries as little as named; beyond the last it tries harder.
+// The longest round trip times for which s2_auto picks each level. Above the last it picks s2_best.
 const (
 	uncompressedRTT = 10 * time.Millisecond
 	fastRTT         = 50 * time.Millisecond
 	betterRTT       = 100 * time.Millisecond
 )
 
-// encoderOptions returns how the encoder of a mode is set up for a peer with that round trip.
+// encoderOptions returns the encoder settings for a mode and a round trip time.
 func encoderOptions(mode string, rtt time.Duration) []s2.WriterOption {
 	options := []s2.WriterOption{s2.WriterConcurrency(1), s2.WriterBlockSize(compressionBlock)}
 	if mode == CompressionAuto {

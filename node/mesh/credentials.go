@@ -20,8 +20,7 @@ type login struct {
 	expected []byte // the proof that the listener must send, or nil; set by credentials
 }
 
-// credentials puts into the CONNECT for a server that was dialled what is to convince it, or says why
-// there should be none.
+// credentials adds a proof or the password to o. It returns an error if the dialed server cannot be trusted.
 func (l *login) credentials(o *wire.ConnectOptions, info *wire.ServerInfo) error {
 	own, a := &l.mesh.options().Cluster, l.attempt
 	user, password := own.User, own.Password
@@ -30,18 +29,18 @@ func (l *login) credentials(o *wire.ConnectOptions, info *wire.ServerInfo) error
 		user = a.url.User.Username()
 		password, _ = a.url.User.Password()
 	}
-	// As between nats-servers, what a peer has said of such a server counts, not only what it says itself.
+	// As in nats-server, the announcement by a peer counts, not only the server's own INFO.
 	foreign := a.foreign && !isShoal(info)
 	switch {
 	case !a.configured && !foreign && !l.belongsByCertificate():
-		return l.distrust(info, "has a certificate by which it would be refused here")
-	case !info.AuthRequired && own.wantsPassword() && (isShoal(info) || !a.configured && !foreign):
-		// It takes everybody, so it is none of this cluster, or somebody in the place of one.
+		return l.distrust(info, "has a certificate that would be refused here")
+	case !info.AuthRequired && own.requiresPassword() && (isShoal(info) || !a.configured && !foreign):
+		// The server accepts anyone, so it belongs to another cluster or is an impostor.
 		return &transport.Ending{Reason: transport.ReasonAuthFailure, Err: fmt.Errorf("%q at %s asks for no password, and this server has one%s",
-			nameIn(info), l.addr, compareClusters)}
+			displayName(info), l.addr, compareClusters)}
 	case !info.AuthRequired && (isShoal(info) || !given && !foreign), user == "" && password == "":
 		return nil
-	case !given && own.hashed():
+	case !given && own.isHashed():
 		return l.distrust(info, "asks for the password, of which this node has only a hash; its --cluster needs it in clear")
 	case isShoal(info) && info.Shoal.Nonce != "":
 		nonce := newNonce()
@@ -50,15 +49,15 @@ func (l *login) credentials(o *wire.ConnectOptions, info *wire.ServerInfo) error
 			return refusedLogin(err, 0)
 		}
 		if binding == "" && !a.configured && !a.vouched {
-			if info.Shoal.Proto < wayProto {
-				return l.distrust(info, "is an older version that cannot prove who it is at an address that only gossip has told of")
+			if info.Shoal.Proto < addressBindingProto {
+				return l.distrust(info, "is an older version that cannot prove its identity at an address known only from gossip")
 			}
-			o.ShoalDialled, binding = a.addr, dialledText+a.addr
+			o.ShoalDialled, binding = a.addr, addressBindingPrefix+a.addr
 		}
-		key := keyFor(l.word, l.mesh.secrets.key(user, password))
-		dials, accepts := proofs(key, info.Shoal.Nonce, nonce, info.ID, l.mesh.id, o.Cluster, binding)
-		o.ShoalNonce, o.ShoalProof = nonce, hex.EncodeToString(dials)
-		l.expected = accepts
+		key := keyFor(l.word, l.mesh.keyCache.key(user, password))
+		dialer, listener := proofs(key, info.Shoal.Nonce, nonce, info.ID, l.mesh.id, o.Cluster, binding)
+		o.ShoalNonce, o.ShoalProof = nonce, hex.EncodeToString(dialer)
+		l.expected = listener
 		return nil
 	case l.word != "" && password != "":
 		return l.distrust(info, "offers no proof that it knows the password; its --cluster needs it in clear")
@@ -68,25 +67,25 @@ func (l *login) credentials(o *wire.ConnectOptions, info *wire.ServerInfo) error
 	case isShoal(info):
 		return l.distrust(info, "offers no proof that it knows the password; its --cluster needs it in clear")
 	}
-	return l.distrust(info, "asks for the password, but is no shoal node, and only gossip has told of it")
+	return l.distrust(info, "asks for the password, but is not a shoal node, and is known only from gossip")
 }
 
-// distrust returns why the node does not introduce itself to a server that was dialled.
+// distrust returns the error for a dialed server that gets no credentials.
 func (l *login) distrust(info *wire.ServerInfo, why string) error {
 	if l.word != "" {
 		return fmt.Errorf("the server at %s %s", l.addr, why)
 	}
 	return &transport.Ending{Reason: transport.ReasonAuthFailure,
-		Err: fmt.Errorf("%q at %s %s, so it is no peer unless it is named in --routes", nameIn(info), l.addr, why)}
+		Err: fmt.Errorf("%q at %s %s, so it is refused unless it is listed in --routes", displayName(info), l.addr, why)}
 }
 
-// belongsByCertificate reports whether a server that was dialled may belong to the cluster as far as its
-// certificate says: if that decides who may connect, it decides as well who may be led here by gossip.
+// belongsByCertificate applies the certificate rules for dialers to a dialed server, because forged gossip
+// may have supplied its address.
 func (l *login) belongsByCertificate() bool {
 	own := &l.mesh.options().Cluster
-	if !own.certificateDecides() || own.TLS.Config().InsecureSkipVerify {
+	if !own.authenticatesByCertificate() || own.TLS.Config().InsecureSkipVerify {
 		return true
 	}
 	state := l.tls
-	return state != nil && len(state.PeerCertificates) > 0 && own.recognize(state.PeerCertificates[0])
+	return state != nil && len(state.PeerCertificates) > 0 && own.acceptsCertificate(state.PeerCertificates[0])
 }

@@ -16,43 +16,44 @@ type RouteInfo struct {
 	ID uint64
 	// RemoteID and RemoteName are the ID and the name of the peer.
 	RemoteID, RemoteName string
-	// Shoal says that the peer is a shoal node, and Version is that of NATS that it speaks.
+	// Shoal is true if the peer is a shoal node. Version is the NATS version that it announces.
 	Shoal   bool
 	Version string
-	// Solicited says that this node has dialled, Configured that it was told to.
+	// Solicited is true if this server dialed, and Configured if the address comes from its configuration.
 	Solicited, Configured bool
-	// IP and Port are the address of the other side.
+	// IP and Port are the address of the peer's cluster port.
 	IP   string
 	Port int
-	// Boot is when the peer was started, by its own clock, which a nats-server does not tell.
+	// Boot is the peer's start time by its own clock. It is zero for a nats-server.
 	Boot time.Time
-	// Start is when the connection was made, LastActivity when something came last.
+	// Start is when the connection was opened, and LastActivity when the last operation arrived.
 	Start, LastActivity time.Time
-	// Silent is since when the peer has not answered, or has had no route to this node itself, zero if all is well.
+	// Silent is when the peer stopped responding or lost its route to this server. It is zero for a healthy
+	// route.
 	Silent time.Time
-	// RTT is the last round trip that was measured, 0 if there is none yet.
+	// RTT is the last measured round trip time, or 0.
 	RTT time.Duration
 	// Pending is the number of bytes that wait to be written.
 	Pending int
-	// InMsgs to OutBytes are messages and their bytes of payload.
+	// These count messages and their payload bytes.
 	InMsgs, InBytes, OutMsgs, OutBytes uint64
 	// Subscriptions is the number of entries of the peer's interest.
 	Subscriptions int
-	// Account is the only account that the connection is for, empty if it is for several.
+	// Account is the account of a dedicated route, or empty.
 	Account string
-	// Compression is the mode of compression.
+	// Compression is the agreed mode.
 	Compression string
-	// Synchronized says that the peer's interest at registration has been received.
+	// Synchronized is true once the peer's initial interest has arrived.
 	Synchronized bool
-	// Import and Export are the permissions that the peer has told, nil for what it does not restrict.
+	// Import and Export are the permissions that the peer has announced. nil means unrestricted.
 	Import, Export *wire.SubjectPermission
-	// Subscribed is the peer's interest, if it was asked for.
+	// Subscribed is the peer's interest, if requested.
 	Subscribed []pubsub.Subscription
 }
 
 // Routes describes the registered routes, the oldest first. withInterest fills in [RouteInfo.Subscribed].
-func (n *Mesh) Routes(withInterest bool) []RouteInfo {
-	list := n.routes.registered()
+func (m *Mesh) Routes(withInterest bool) []RouteInfo {
+	list := m.routes.registered()
 	infos := make([]RouteInfo, len(list))
 	for i, r := range list {
 		infos[i] = r.describe()
@@ -70,7 +71,7 @@ func (r *route) describe() RouteInfo {
 	info := RouteInfo{
 		ID:            s.ID,
 		RemoteID:      peer.ID,
-		RemoteName:    nameIn(peer),
+		RemoteName:    displayName(peer),
 		Shoal:         isShoal(peer),
 		Version:       peer.Version,
 		Solicited:     s.Dialed != "",
@@ -78,7 +79,7 @@ func (r *route) describe() RouteInfo {
 		IP:            ip,
 		Port:          port,
 		Start:         s.Start,
-		Silent:        earlier(r.mesh.peerLog.silentSince(peer.ID), r.mesh.members.missing.from(peer.ID, r.mesh.id)),
+		Silent:        earlier(r.mesh.peerLog.silentSince(peer.ID), r.mesh.members.missing.degradedSince(peer.ID, r.mesh.id)),
 		RTT:           s.RTT,
 		Pending:       s.Pending,
 		InMsgs:        s.InMsgs,
@@ -93,19 +94,19 @@ func (r *route) describe() RouteInfo {
 		Synchronized:  s.Synchronized,
 		LastActivity:  time.Unix(0, s.LastActive),
 	}
-	if tellsAge(peer) {
+	if hasStartTime(peer) {
 		info.Boot = time.UnixMilli(peer.Shoal.Started)
 	}
 	return info
 }
 
-// PeerInfo describes a server that the node wants a route to.
+// PeerInfo describes an address that the mesh wants a route to.
 type PeerInfo struct {
-	// Addr is its host:port for routes.
+	// Addr is the host:port of the cluster port.
 	Addr string
-	// ID is that of the server that answered there last, or is said to be there; empty if unknown.
+	// ID is the server that last answered or was announced there, or empty.
 	ID string
-	// Configured says that the node was told of it, rather than having heard of it.
+	// Configured is false if the address was discovered.
 	Configured bool
 	// State is waiting (for the next attempt), dialing, connected, or self.
 	State string
@@ -113,35 +114,35 @@ type PeerInfo struct {
 	Attempts int
 }
 
-// Targets describes the servers that the node wants a route to, by address.
-func (n *Mesh) Targets() []PeerInfo {
+// Targets describes the addresses that the mesh wants a route to, sorted by address.
+func (m *Mesh) Targets() []PeerInfo {
 	var infos []PeerInfo
-	for _, t := range n.targets.all() {
-		infos = append(infos, PeerInfo{t.addr, t.id, t.configured, string(t.state), t.attempts})
+	for _, t := range m.targets.all() {
+		infos = append(infos, PeerInfo{t.addr, t.id, t.configured, string(t.state), t.failures})
 	}
 	return infos
 }
 
-// Unreached is a server in routes to which there is no route.
+// Unreached is a configured server without a route.
 type Unreached struct {
-	// Name is how it was called when there was one, and otherwise Addr.
+	// Name is its last known name, or else Addr.
 	Name, Addr string
-	// Since is when the route was lost, zero if that is not known.
+	// Since is when the route was lost, or zero if unknown.
 	Since time.Time
 }
 
-// Unreached returns the servers in routes to which there is no route, except members, of which gossip knows more, and those
-// that have said that they stop.
-func (n *Mesh) Unreached() []Unreached {
+// Unreached returns the configured servers without a route, except those that gossip knows or that have said
+// goodbye.
+func (m *Mesh) Unreached() []Unreached {
 	var list []Unreached
-	members := n.members.list()
-	for _, t := range n.targets.all() {
-		looks := t.state == targetWaiting || t.state == targetDialing
-		name := n.peerLog.nameOf(t.id)
-		if !t.configured || t.found || !looks || t.attempts == 0 && name == "" || t.passedOver || n.targets.stopped(t.id) {
+	members := m.members.list()
+	for _, t := range m.targets.all() {
+		pending := t.state == targetWaiting || t.state == targetDialing
+		name := m.peerLog.nameOf(t.id)
+		if !t.configured || t.resolved || !pending || t.failures == 0 && name == "" || t.notChosen || m.targets.hasStopped(t.id) {
 			continue
 		}
-		if !slices.ContainsFunc(members, func(m membership.Member) bool { return m.ID == t.id || m.Route == t.addr }) {
+		if !slices.ContainsFunc(members, func(member membership.Member) bool { return member.ID == t.id || member.Route == t.addr }) {
 			list = append(list, Unreached{cmp.Or(name, t.addr), t.addr, t.lost})
 		}
 	}
@@ -160,14 +161,14 @@ type Peer struct {
 }
 
 // Peers describes the connected servers, the oldest connection first.
-func (n *Mesh) Peers() []Peer {
+func (m *Mesh) Peers() []Peer {
 	var peers []Peer
-	for _, r := range n.routes.list() {
+	for _, r := range m.routes.perPeer() {
 		p := r.peer()
-		peers = append(peers, Peer{p.ID, nameIn(p), len(n.routes.to(p.ID)), r.sendsAway(), p.ConnectURLs, p.WSConnectURLs})
+		peers = append(peers, Peer{p.ID, displayName(p), len(m.routes.to(p.ID)), r.isDraining(), p.ConnectURLs, p.WSConnectURLs})
 	}
 	return peers
 }
 
 // ClusterName returns the current name of the cluster, and whether any server has it configured.
-func (n *Mesh) ClusterName() (name string, configured bool) { return n.cluster.get() }
+func (m *Mesh) ClusterName() (name string, configured bool) { return m.cluster.get() }

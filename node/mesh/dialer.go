@@ -13,26 +13,26 @@ import (
 	"shoal/node/transport"
 )
 
-// dialTime bounds one attempt to connect to a peer.
-const dialTime = 5 * time.Second
+// dialTimeout bounds one attempt to connect to a peer.
+const dialTimeout = 5 * time.Second
 
-// dialAll keeps dialling the peers that have no route until ctx ends. It looks at the whole state
-// again whenever something happens, so that no event can be missed.
-func (n *Mesh) dialAll(ctx context.Context) {
+// runDialer dials the peers that have no route, until ctx ends. It examines the whole state after every
+// wakeup, so it cannot miss an event.
+func (m *Mesh) runDialer(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.dialWake:
+		case <-m.dialWake:
 		case <-timer.C:
 		}
 		now := time.Now()
-		list, next := n.targets.due(now)
-		more, nextPooled := n.routes.due(now)
+		list, next := m.targets.takeDue(now)
+		more, nextPooled := m.routes.takeDue(now)
 		for _, a := range append(list, more...) {
-			n.engine.Goroutines.Go(func() { n.dial(ctx, a) })
+			m.engine.Goroutines.Go(func() { m.dial(ctx, a) })
 		}
 		if next = earlier(next, nextPooled); !next.IsZero() {
 			timer.Reset(next.Sub(now))
@@ -40,64 +40,64 @@ func (n *Mesh) dialAll(ctx context.Context) {
 	}
 }
 
-// wakeDialer has dialAll look again. It never blocks.
-func (n *Mesh) wakeDialer() {
+// wakeDialer wakes runDialer. It never blocks.
+func (m *Mesh) wakeDialer() {
 	select {
-	case n.dialWake <- struct{}{}:
+	case m.dialWake <- struct{}{}:
 	default:
 	}
 }
 
 // dial makes one attempt to connect to a peer.
-func (n *Mesh) dial(ctx context.Context, a attempt) {
-	nc, sole, err := n.connect(ctx, &a)
+func (m *Mesh) dial(ctx context.Context, a attempt) {
+	nc, single, err := m.connect(ctx, &a)
 	if err != nil {
 		switch {
 		case ctx.Err() != nil:
 		case a.pooled:
-			n.routes.poolDialed(a.id, a.poolIndex, false)
-			n.wakeDialer()
+			m.routes.poolDialed(a.id, a.poolIndex, false)
+			m.wakeDialer()
 		default:
-			n.attemptFailed(a.of, err, true)
+			m.attemptFailed(a.entry, err, true)
 		}
 		return
 	}
-	r := n.newRoute(nc, &a)
-	r.sole = sole
-	if !n.routes.add(r) {
+	r := m.newRoute(nc, &a)
+	r.singleServer = single
+	if !m.routes.add(r) {
 		r.discard()
 		return
 	}
-	r.begin()
+	r.start()
 }
 
 // connect opens the connection for an attempt, and reports whether the address has only one server.
-func (n *Mesh) connect(ctx context.Context, a *attempt) (nc net.Conn, sole bool, err error) {
+func (m *Mesh) connect(ctx context.Context, a *attempt) (nc net.Conn, single bool, err error) {
 	if !a.pooled {
 		var stop context.CancelFunc
 		ctx, stop = context.WithCancel(ctx)
 		defer stop()
-		n.targets.dials(a.of, stop)
-		defer n.targets.dials(a.of, nil)
+		m.targets.setCancel(a.entry, stop)
+		defer m.targets.setCancel(a.entry, nil)
 	}
-	addr, sole, err := resolve(ctx, a.addr, a.tries)
+	addr, single, err := resolve(ctx, a.addr, a.attempts)
 	if err != nil {
-		return nil, sole, err
+		return nil, single, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	nc, err = n.network.DialContext(ctx, "tcp", addr)
-	return nc, sole, err
+	nc, err = m.network.DialContext(ctx, "tcp", addr)
+	return nc, single, err
 }
 
-// resolve returns the address to dial in place of addr, whose name may stand for several servers:
-// each attempt takes another one of them. It reports whether there is only one.
-func resolve(ctx context.Context, addr string, try int) (one string, sole bool, err error) {
+// resolve returns the address to dial for addr. If the host name has several servers, each attempt takes the
+// next. single reports whether there is only one.
+func resolve(ctx context.Context, addr string, try int) (one string, single bool, err error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || net.ParseIP(host) != nil {
 		return addr, true, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	if err != nil {
@@ -116,83 +116,83 @@ func resolve(ctx context.Context, addr string, try int) (one string, sole bool, 
 // errNotChosen is the usual end of a connection when two servers dial each other at the same moment.
 var errNotChosen = errors.New("the peer has closed the connection, perhaps in favour of another")
 
-// errNoInfo is how a server that wants TLS ends a connection without.
+// errNoInfo is the usual result of dialing a TLS port without TLS.
 var errNoInfo = errors.New("it has closed the connection without INFO; if its cluster has TLS, this one needs it as well")
 
-// errNoGreeting is how an attempt ends whose other side hangs.
-var errNoGreeting = errors.New("it accepts connections but does not answer: it hangs, or is no server of a cluster")
+// errNoGreeting is the result of dialing a server that hangs.
+var errNoGreeting = errors.New("it accepts connections but does not answer: it hangs, or is not a cluster port")
 
-// attemptEnded notes the end of a connection that was dialled and has not become a route.
-func (n *Mesh) attemptEnded(r *route) {
+// attemptEnded records the end of a dialed connection that was never registered.
+func (m *Mesh) attemptEnded(r *route) {
 	e := r.Ending()
 	switch {
 	case e.Reason == transport.ReasonSelfRoute:
-		n.targets.isSelf(r.attempt.of, r.sole, time.Now())
-		n.readiness.check()
+		m.targets.markSelf(r.attempt.entry, r.singleServer, time.Now())
+		m.readiness.check()
 	case e.Reason == transport.ReasonDuplicateRoute:
 	case e.Reason == transport.ReasonServerShutdown:
 	case (e.Reason == transport.ReasonClientClosed && e.Err == nil || isReset(e.Err)) && r.remote.Load() != nil:
-		n.attemptFailed(r.attempt.of, errNotChosen, false)
-	case e.Reason == transport.ReasonClientClosed && e.Err == nil && n.options().Cluster.TLS == nil:
-		n.attemptFailed(r.attempt.of, errNoInfo, false)
+		m.attemptFailed(r.attempt.entry, errNotChosen, false)
+	case e.Reason == transport.ReasonClientClosed && e.Err == nil && m.options().Cluster.TLS == nil:
+		m.attemptFailed(r.attempt.entry, errNoInfo, false)
 	case e.Reason == transport.ReasonWrongPort:
-		n.attemptFailed(r.attempt.of, e.Err, true)
+		m.attemptFailed(r.attempt.entry, e.Err, true)
 	case e.Reason == transport.ReasonAuthTimeout:
-		n.attemptFailed(r.attempt.of, errNoGreeting, true)
+		m.attemptFailed(r.attempt.entry, errNoGreeting, true)
 	default:
 		err := errors.New(string(e.Reason))
 		if e.Err != nil {
 			err = fmt.Errorf("%s: %w", e.Reason, e.Err)
 		}
-		n.attemptFailed(r.attempt.of, err, false)
+		m.attemptFailed(r.attempt.entry, err, false)
 	}
 }
 
-// attemptFailed notes that a peer could not be reached, and logs it less and less often. absent says that no server
-// of a cluster has answered, rather than refused this node.
-func (n *Mesh) attemptFailed(t *target, err error, absent bool) {
-	passedOver := errors.Is(err, errNotChosen)
-	id, attempts := n.targets.failed(t, passedOver, time.Now())
-	name := n.peerLog.nameOf(id)
+// attemptFailed records a failed attempt, and logs it at growing intervals. absent is true if no cluster port
+// answered, and false if one refused this server.
+func (m *Mesh) attemptFailed(t *target, err error, absent bool) {
+	notChosen := errors.Is(err, errNotChosen)
+	id, attempts := m.targets.markFailed(t, notChosen, time.Now())
+	name := m.peerLog.nameOf(id)
 	level := slog.LevelError
-	toldElsewhere := errors.Is(err, errSameName) || absent && (name != "" || n.targets.stopped(id)) // by duplicateName and peerLog
-	if passedOver || toldElsewhere {
+	loggedElsewhere := errors.Is(err, errSameName) || absent && (name != "" || m.targets.hasStopped(id)) // by duplicateName and peerLog
+	if notChosen || loggedElsewhere {
 		level = slog.LevelDebug
 	}
-	if !passedOver {
-		n.members.alone.failed(t.addr, err)
+	if !notChosen {
+		m.members.alone.recordFailure(t.addr, err)
 	}
-	if isNews(attempts, absent) {
+	if shouldLogAttempt(attempts, absent) {
 		attrs := []slog.Attr{slog.String("route", t.addr), slog.Int("attempts", attempts)}
 		if name != "" {
 			attrs = append(attrs, slog.String("name", name))
 		}
 		ok, others := true, 0
 		if level == slog.LevelError {
-			ok, others = n.dialErrors.Allow(time.Now(), maxDialErrors)
+			ok, others = m.dialErrors.Allow(time.Now(), maxDialErrors)
 		}
 		if others > 0 {
 			attrs = append(attrs, slog.Int("not_logged", others))
 		}
 		if ok {
-			n.log.LogAttrs(context.Background(), level, "Error trying to connect to route: "+err.Error(), attrs...)
+			m.log.LogAttrs(context.Background(), level, "Error trying to connect to route: "+err.Error(), attrs...)
 		}
 	}
-	n.readiness.check()
+	m.readiness.check()
 }
 
-// maxDialErrors is how many attempts that have failed are logged in a second: the first server of a large cluster finds
-// nobody else yet.
+// maxDialErrors limits the failed attempts that are logged per second. The first server of a large cluster
+// fails to reach all others.
 const maxDialErrors = 5
 
-// isNews reports whether it is worth a line that so many attempts have failed: 1, 2, 4 and so on, and if nobody was there,
-// 1, 16 and so on.
-func isNews(attempts int, absent bool) bool {
+// shouldLogAttempt selects the failures 1, 2, 4 and so on, or 1, 16, 256 and so on if the peer is absent, and
+// every thousandth.
+func shouldLogAttempt(attempts int, absent bool) bool {
 	if attempts < 1 || attempts&(attempts-1) != 0 {
 		return attempts%1000 == 999
 	}
 	return !absent || bits.TrailingZeros(uint(attempts))%4 == 0
 }
 
-// isReset reports whether the other side has closed the connection without reading what it was sent.
+// isReset reports whether the peer closed the connection with unread data.
 func isReset(err error) bool { return errors.Is(err, syscall.ECONNRESET) }

@@ -13,9 +13,9 @@ import (
 	"shoal/membership"
 )
 
-// The servers of a cluster should be configured alike, or a client finds that what one accepts another
-// refuses. Every node gossips short digests of what should be the same, so that a difference is seen; what
-// differs, a node tells when it is asked. No secret is in a digest: it could be guessed from it.
+// The servers of a cluster should have the same settings, or one refuses what another accepts. Each server
+// gossips short digests of them, and sends the values on request. A digest covers no secret, because that
+// would allow guessing it.
 const (
 	driftTag = "dg"
 	// digestLength is the number of hexadecimal digits of each digest.
@@ -24,7 +24,7 @@ const (
 	driftAfter = 10 * time.Second
 )
 
-// driftVersion is the section that has no digest, since members gossip it as it is.
+// driftVersion is the section without a digest. Gossip carries the version itself.
 const driftVersion = "version"
 
 // digested are the sections that have a digest, in the order in which they are gossiped. A later version
@@ -44,10 +44,10 @@ func digests(settings map[string]map[string]string) string {
 	return b.String()
 }
 
-// Drift is a section of settings in which members that live differ.
+// Drift is a section of settings in which live members differ.
 type Drift struct {
 	Section string
-	// Values are the names of members, by what they have: a version, or a digest.
+	// Values lists the member names for each version or digest.
 	Values map[string][]string
 }
 
@@ -59,15 +59,15 @@ func drifts(all []membership.Member) []Drift {
 	}
 	note := func(d *Drift, value, name string) { d.Values[value] = append(d.Values[value], name) }
 	for i := range all {
-		m := &all[i]
-		if m.Liveness != membership.Alive {
+		member := &all[i]
+		if member.Liveness != membership.Alive {
 			continue
 		}
-		note(&list[0], m.Version, m.Name)
-		tag := m.Tags[driftTag]
+		note(&list[0], member.Version, member.Name)
+		tag := member.Tags[driftTag]
 		for k := range digested {
-			if at := k * digestLength; len(tag) >= at+digestLength { // otherwise it is yet to be told
-				note(&list[k+1], tag[at:at+digestLength], m.Name)
+			if at := k * digestLength; len(tag) >= at+digestLength { // otherwise the digest has not arrived yet
+				note(&list[k+1], tag[at:at+digestLength], member.Name)
 			}
 		}
 	}
@@ -80,9 +80,9 @@ func drifts(all []membership.Member) []Drift {
 	return list
 }
 
-// Drift returns in what members of the cluster differ that live, as far as gossip tells it.
-func (n *Mesh) Drift() []Drift {
-	if c := n.members.cluster.Load(); c != nil {
+// Drift returns the sections in which live members differ, according to gossip.
+func (m *Mesh) Drift() []Drift {
+	if c := m.members.cluster.Load(); c != nil {
 		return drifts(c.Members())
 	}
 	return nil
@@ -90,17 +90,17 @@ func (n *Mesh) Drift() []Drift {
 
 // driftLog logs each difference once.
 type driftLog struct {
-	mu    sync.Mutex // guards the rest
-	since map[string]time.Time
-	told  map[string]string
+	mu     sync.Mutex // guards the rest
+	since  map[string]time.Time
+	logged map[string]string
 }
 
-// update looks for differences.
-func (l *driftLog) update(n *Mesh, all []membership.Member, now time.Time) {
+// update logs differences that have lasted for driftAfter, and their end.
+func (l *driftLog) update(m *Mesh, all []membership.Member, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.since == nil {
-		l.since, l.told = make(map[string]time.Time), make(map[string]string)
+		l.since, l.logged = make(map[string]time.Time), make(map[string]string)
 	}
 	found := make(map[string]bool)
 	for _, d := range drifts(all) {
@@ -113,24 +113,24 @@ func (l *driftLog) update(n *Mesh, all []membership.Member, now time.Time) {
 		if now.Sub(since) < driftAfter {
 			continue
 		}
-		// Whoever joins with what others have is no news; somebody with something else is.
-		if values := strings.Join(slices.Sorted(maps.Keys(d.Values)), " "); l.told[d.Section] != values {
-			l.told[d.Section] = values
-			n.log.Warn("The servers of the cluster differ, see shoal members --drift", "in", d.Section, "servers", d.String())
+		// Only a change of the values is logged, not a new member with a known value.
+		if values := strings.Join(slices.Sorted(maps.Keys(d.Values)), " "); l.logged[d.Section] != values {
+			l.logged[d.Section] = values
+			m.log.Warn("The servers of the cluster differ, see shoal members --drift", "in", d.Section, "servers", d.String())
 		}
 	}
 	for section := range l.since {
 		if !found[section] {
-			if l.told[section] != "" {
-				n.log.Info("The servers of the cluster no longer differ", "in", section)
+			if l.logged[section] != "" {
+				m.log.Info("The servers of the cluster no longer differ", "in", section)
 			}
 			delete(l.since, section)
-			delete(l.told, section)
+			delete(l.logged, section)
 		}
 	}
 }
 
-// String lists who has what.
+// String lists the members for each value.
 func (d *Drift) String() string {
 	var parts []string
 	for _, value := range slices.Sorted(maps.Keys(d.Values)) {

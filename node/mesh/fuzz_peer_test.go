@@ -30,9 +30,9 @@ func (g *traceRecorder) Traced(account, subject string, t *pubsub.MessageTrace) 
 	})
 }
 
-// entangled are accounts that messages take many ways through: to shorter and longer subjects, over a third
-// account, to services and back, and by mappings.
-func entangled() []pubsub.AccountOptions {
+// linkedAccounts returns accounts with many paths for messages: imports to shorter and longer subjects,
+// through a third account, services and mappings.
+func linkedAccounts() []pubsub.AccountOptions {
 	all := func(to string) []pubsub.MappedTo { return []pubsub.MappedTo{{Subject: to, Weight: 100}} }
 	return []pubsub.AccountOptions{
 		{
@@ -61,8 +61,7 @@ func entangled() []pubsub.AccountOptions {
 	}
 }
 
-// listeners are the clients beside a hostile peer: the account of each, its subscriptions, and what it publishes
-// before and after the peer has said something.
+// listeners are the clients in FuzzPeer. Each publishes before and after the peer's input.
 var listeners = []struct{ account, subscribe, publish string }{
 	{"A", "SUB > 1\r\nSUB ask q 22\r\nSUB list.* q 333\r\n", "PUB deliver.x 2\r\nhi\r\nPUB m.x r 2\r\nhi\r\nHPUB m.x r" + tracedTail},
 	{"B", "SUB > 1\r\nSUB d.x 22\r\nSUB d.> q " + strings.Repeat("7", 60) + "\r\nSUB price.> q 4\r\nSUB d.> 5\r\nUNSUB 5 3\r\n",
@@ -71,9 +70,9 @@ var listeners = []struct{ account, subscribe, publish string }{
 	{pubsub.GlobalAccount, "SUB > 1\r\nSUB a.* q 22\r\n", "PUB a.b r 2\r\nhi\r\n"},
 }
 
-// FuzzPeer has a peer that belongs to the cluster send whatever it likes to a node with accounts that import from
-// each other: what is given, and what the choices make of parts. Nothing may panic, and what clients and the peer get
-// has to be whole messages. OWED is a subject by which some account awaits an answer.
+// FuzzPeer sends arbitrary bytes and generated operations from an authenticated peer to linked accounts.
+// Nothing may panic, and all output must be whole operations. OWED in the input stands for a pending reply
+// subject.
 func FuzzPeer(f *testing.F) {
 	const ack = "$JS.ACK.S.C.1.1.1.17.4"
 	for _, seed := range []string{
@@ -88,15 +87,15 @@ func FuzzPeer(f *testing.F) {
 	} {
 		f.Add([]byte(seed), []byte(seed))
 	}
-	f.Fuzz(provoke)
+	f.Fuzz(runPeerInput)
 }
 
-// provoke carries out one input of FuzzPeer on a node of its own.
-func provoke(t *testing.T, input, choices []byte) {
+// runPeerInput runs one input of FuzzPeer on a new mesh.
+func runPeerInput(t *testing.T, input, choices []byte) {
 	g := new(traceRecorder)
-	n := newMesh(t, Options{ServerName: "n", Cluster: ClusterOptions{Name: "C", Port: transport.RandomPort}}, entangled()...)
-	n.broker.SetSystem(g)
-	local, err := n.broker.NewLocal(pubsub.LocalOptions{Account: pubsub.SystemAccount})
+	m := newMesh(t, Options{ServerName: "n", Cluster: ClusterOptions{Name: "C", Port: transport.RandomPort}}, linkedAccounts()...)
+	m.broker.SetSystem(g)
+	local, err := m.broker.NewLocal(pubsub.LocalOptions{Account: pubsub.SystemAccount})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,12 +108,12 @@ func provoke(t *testing.T, input, choices []byte) {
 		}
 	}
 	for _, l := range listeners {
-		p, s := playClient(n)
+		p, s := playClient(m)
 		tapes, sessions = append(tapes, p), append(sessions, s)
 		must(p, strings.Replace(wiretest.ConnectQuiet, "{", `{"user":"`+l.account+`",`, 1)+l.subscribe)
 	}
-	r, _ := playRoute(n)
-	must(r, aRoute("X")+"PONG\r\n")
+	r, _ := playRoute(m)
+	must(r, natsHandshake("X")+"PONG\r\n")
 	publish := func() {
 		for i, l := range listeners {
 			must(tapes[i], l.publish)
@@ -122,19 +121,19 @@ func provoke(t *testing.T, input, choices []byte) {
 	}
 	publish()
 	owed := "none"
-	for _, a := range n.broker.AccountStates() {
+	for _, a := range m.broker.AccountStates() {
 		if len(a.Replies) > 0 {
 			owed = a.Replies[0].Subject
 			break
 		}
 	}
 	if len(choices) > 1000 {
-		choices = choices[:1000] // or it takes long
+		choices = choices[:1000] // limits the run time
 	}
 	must(r, wiretest.Routed(choices, owed))
 	r.feed(bytes.ReplaceAll(input, []byte("OWED"), []byte(owed)))
 	publish()
-	for range 3 { // what is told may be traced itself, but not for ever
+	for range 3 { // a trace may cause further traces
 		pending := g.pending
 		g.pending = nil
 		for _, f := range pending {
@@ -149,7 +148,7 @@ func provoke(t *testing.T, input, choices []byte) {
 		}
 	}
 	local.Close()
-	closeAll(t, n, append(tapes, r)...)
+	closeAll(t, m, append(tapes, r)...)
 	checkTape(t, r, wire.FromRoute, nil)
 	for i, p := range tapes {
 		checkTape(t, p, wire.FromServer, sids[i])

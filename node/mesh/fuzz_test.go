@@ -12,10 +12,10 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// FuzzRoute feeds a node what a peer could send, whole and byte by byte, while a client of the node
-// subscribes, and checks that nothing panics and that nothing is left of the peer in the end.
+// FuzzRoute sends arbitrary route input, whole and byte by byte, while a client subscribes. Nothing may panic
+// or leak.
 func FuzzRoute(f *testing.F) {
-	hello := aRoute("X")
+	hello := natsHandshake("X")
 	for _, seed := range []string{
 		"PONG\r\nRS+ $G a.b\r\nRS+ $G a.b q 3\r\nRMSG $G a.b 2\r\nhi\r\nRS- $G a.b\r\nRS- $G a.b q\r\n",
 		"PONG\r\nRMSG $G a.b + r q1 q2 2\r\nhi\r\nHMSG $G a.b | q2 12 14\r\nNATS/1.0\r\n\r\nhi\r\nLMSG l $G a.b 0 0\r\n\r\n",
@@ -27,21 +27,21 @@ func FuzzRoute(f *testing.F) {
 		f.Add([]byte(hello), []byte(seed))
 	}
 	f.Add([]byte(`CONNECT {"cluster":"C"}`+"\r\n"), []byte(`INFO {"server_id":"X","route_account":"$SYS","shoal":{"proto":1}}`+"\r\nRS+ a\r\nRMSG a 0\r\n\r\n"))
-	n := newMesh(f, Options{Cluster: ClusterOptions{Name: "C", Port: transport.RandomPort, PoolSize: 2}})
-	n.broker.SetSystem(new(traceRecorder))
+	m := newMesh(f, Options{Cluster: ClusterOptions{Name: "C", Port: transport.RandomPort, PoolSize: 2}})
+	m.broker.SetSystem(new(traceRecorder))
 	f.Fuzz(func(t *testing.T, hello, rest []byte) {
 		for _, step := range []int{1 << 20, 1} {
-			c, _ := playClient(n)
+			c, _ := playClient(m)
 			if !c.feed([]byte(wiretest.ConnectQuiet + "SUB a.b q 1\r\nSUB > 2\r\n")) {
 				t.Fatal("the client was closed")
 			}
-			r, _ := playRoute(n)
+			r, _ := playRoute(m)
 			for _, part := range [][]byte{hello, rest} {
 				for chunk := range slices.Chunk(part, step) {
 					r.feed(chunk)
 				}
 			}
-			closeAll(t, n, r, c)
+			closeAll(t, m, r, c)
 		}
 	})
 }
@@ -59,18 +59,18 @@ type tape struct {
 }
 
 // play starts the session that open makes on a new tape.
-func play(n *Mesh, open func(net.Conn) *pubsub.Session) (*tape, *pubsub.Session) {
+func play(m *Mesh, open func(net.Conn) *pubsub.Session) (*tape, *pubsub.Session) {
 	p := &tape{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
 	p.Conn = transport.ToWriter(&p.sent)
 	s := open(p)
-	n.engine.Goroutines.Go(func() { s.Serve(nil) })
+	m.engine.Goroutines.Go(func() { s.Serve(nil) })
 	<-p.idle
 	return p, s
 }
 
-func playRoute(n *Mesh) (*tape, *pubsub.Session) {
-	return play(n, func(nc net.Conn) *pubsub.Session {
-		r := n.newRoute(nc, nil)
+func playRoute(m *Mesh) (*tape, *pubsub.Session) {
+	return play(m, func(nc net.Conn) *pubsub.Session {
+		r := m.newRoute(nc, nil)
 		r.greet()
 		return &r.Session
 	})
@@ -114,23 +114,23 @@ func (p *tape) feed(b []byte) bool {
 }
 
 // closeAll closes the tapes, and checks that nothing has panicked and that nothing of their sessions is left.
-func closeAll(t *testing.T, n *Mesh, tapes ...*tape) {
+func closeAll(t *testing.T, m *Mesh, tapes ...*tape) {
 	t.Helper()
 	for _, p := range tapes {
 		p.Close()
 	}
-	n.engine.Goroutines.Wait()
-	s := n.broker.Stats()
+	m.engine.Goroutines.Wait()
+	s := m.broker.Stats()
 	if s.PanickedClients+s.PanickedRoutes != 0 {
 		t.Fatal("a reader has panicked")
 	}
-	if subs := n.broker.Index("").Subscriptions; subs != 0 || len(n.Routes(false)) != 0 || s.CacheBytes != 0 {
-		t.Fatalf("%d subscriptions, %d routes and %d bytes of cache are left", subs, len(n.Routes(false)), s.CacheBytes)
+	if subs := m.broker.Index("").Subscriptions; subs != 0 || len(m.Routes(false)) != 0 || s.CacheBytes != 0 {
+		t.Fatalf("%d subscriptions, %d routes and %d bytes of cache are left", subs, len(m.Routes(false)), s.CacheBytes)
 	}
 }
 
-func playClient(n *Mesh) (*tape, *pubsub.Session) {
-	return play(n, func(nc net.Conn) *pubsub.Session { return &openClient(n, nc).Session })
+func playClient(m *Mesh) (*tape, *pubsub.Session) {
+	return play(m, func(nc net.Conn) *pubsub.Session { return &openClient(m, nc).Session })
 }
 
 const tracedTail = " 34 36\r\nNATS/1.0\r\nNats-Trace-Dest: a.b\r\n\r\nhi\r\n"

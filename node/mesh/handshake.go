@@ -14,20 +14,22 @@ import (
 
 // The handshake of a route.
 //
-// Whoever accepts sends INFO at once. Whoever dials waits for it, so as to know the name of the
-// cluster, and answers with CONNECT and INFO. Then both have introduced themselves, but when two
-// servers dial each other at the same moment, only one of the two connections may become a route.
-// One of the servers is the judge of that: nats-server always, and between shoal nodes the one with
-// the lower ID. The judge registers the first connection that it knows the other side of, and closes
-// any other. The other side sends PING behind its INFO, and learns from the PONG that it was
-// accepted. Whoever registers writes all its interest before it sends another PONG, so each side
-// knows at its first PONG also that it has seen all the interest of the other.
+// The listener sends INFO at once. The dialer waits for it to learn the cluster name, and responds with
+// CONNECT and INFO.
 //
-// How they prove to each other that they belong to the cluster is told in challenge.go.
+// If two servers dial each other at the same time, only one connection may become a route. One server, the
+// arbiter, decides. A nats-server is always the arbiter; between shoal nodes it is the one with the lower ID.
+// The arbiter registers the first connection whose peer it has identified, and closes all others. The other
+// server sends PING after its INFO, and takes the PONG as acceptance.
+//
+// A server that registers a route writes all its interest before its next PONG. So the first PONG also marks
+// the end of the initial interest.
+//
+// See challenge.go for authentication.
 
-// connect carries out CONNECT of a peer that has dialled.
-func (r *route) connect(op *wire.Op) error {
-	if r.attempt != nil || r.admitted {
+// handleConnect authenticates a dialer by its CONNECT.
+func (r *route) handleConnect(op *wire.Op) error {
+	if r.attempt != nil || r.authenticated {
 		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("CONNECT was not expected")}
 	}
 	var o wire.ConnectOptions
@@ -43,8 +45,8 @@ func (r *route) connect(op *wire.Op) error {
 	if err := r.authenticate(&o); err != nil {
 		return err
 	}
-	// A shoal node has read the name in our INFO, and says here under which name it joins.
-	if err := r.meet(o.Cluster, !o.ClusterDynamic, o.Shoal > 0); err != nil {
+	// A shoal node has seen the cluster name in INFO, and sends the name that it will use.
+	if err := r.mergeClusterName(o.Cluster, !o.ClusterDynamic, o.Shoal > 0); err != nil {
 		return err
 	}
 	r.trust()
@@ -52,22 +54,22 @@ func (r *route) connect(op *wire.Op) error {
 	return nil
 }
 
-// trust notes that the other side may be a peer. From here on it is taken at its word, and has a place for good.
+// trust marks the peer as authenticated. Its operations are accepted from now on, and it leaves the lobby.
 func (r *route) trust() {
-	r.admitted = true
+	r.authenticated = true
 	r.Trust()
-	r.newcomer.Leave()
+	r.ticket.Leave()
 }
 
-// info carries out INFO: the first one introduces the other side, later ones are news of it or of
-// others.
-func (r *route) info(op *wire.Op) error {
+// handleInfo dispatches an INFO. The first identifies the peer. Later ones update it or announce other
+// servers.
+func (r *route) handleInfo(op *wire.Op) error {
 	info, err := wire.ParseInfo(op.Arg)
 	if err != nil {
 		return err
 	}
 	switch {
-	case r.attempt == nil && !r.admitted:
+	case r.attempt == nil && !r.authenticated:
 		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
 	case info.RouteAccReqID != "":
 		if r.mesh.options().Cluster.PoolSize > 0 {
@@ -77,95 +79,95 @@ func (r *route) info(op *wire.Op) error {
 	case info.Gateway != "":
 		return nil
 	case r.peer() == nil:
-		return r.introduce(info)
+		return r.handleFirstInfo(info)
 	case r.awaitsInfo:
-		return r.introduceAgain(info)
-	case !r.admitted:
+		return r.handleSecondInfo(info)
+	case !r.authenticated:
 		return nil
 	case info.ID == r.peer().ID:
 		return r.update(info)
 	default:
-		r.mesh.hear(info)
+		r.mesh.handleAnnouncement(info)
 		return nil
 	}
 }
 
-// checkClusterPort returns an error if the server that sends info does so at another port than that for servers: only there
-// it does not number the connection.
+// checkClusterPort returns an error if info does not come from a cluster port. All other ports send a client
+// ID.
 func checkClusterPort(info *wire.ServerInfo) error {
 	switch {
 	case info.ClientID == 0:
 		return nil
 	case info.IP != "":
-		return errors.New("it is a port for leaf nodes, take the cluster port of that server, usually 6222")
+		return errors.New("it is a port for leaf nodes, use the cluster port of that server, usually 6222")
 	case info.Cluster == "":
 		return errors.New("it is a port for clients, and that server has no cluster port: start it with --cluster nats://:6222, and join it there")
 	}
-	return errors.New("it is a port for clients, take the cluster port of that server, usually 6222")
+	return errors.New("it is a port for clients, use the cluster port of that server, usually 6222")
 }
 
-// introduce notes who is at the other side.
-func (r *route) introduce(info *wire.ServerInfo) error {
-	n := r.mesh
+// handleFirstInfo identifies the peer and negotiates the cluster name and compression.
+func (r *route) handleFirstInfo(info *wire.ServerInfo) error {
+	m := r.mesh
 	if err := checkClusterPort(info); err != nil && r.attempt != nil {
 		return &transport.Ending{Reason: transport.ReasonWrongPort, Err: err}
 	}
 	switch {
 	case info.ID == "":
 		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("INFO has no server_id")}
-	case info.ID == n.id:
+	case info.ID == m.id:
 		return &transport.Ending{Reason: transport.ReasonSelfRoute}
-	case r.proof.dialler != "" && r.proof.dialler != info.ID:
-		return refusedLogin(errors.New("it has proved itself under another ID"), 0)
-	case info.Name == n.name && !tellsAge(info):
+	case r.proof.dialerID != "" && r.proof.dialerID != info.ID:
+		return refusedLogin(errors.New("its proof is for another server ID"), 0)
+	case info.Name == m.name && !hasStartTime(info):
 		return r.duplicateName(info)
 	}
 	r.isShoal = isShoal(info)
 	r.remote.Store(info)
-	r.SetPeer(pubsub.Peer{Label: nameIn(info), Name: ownName(info), Proto: info.Proto}, info.Headers)
+	r.SetPeer(pubsub.Peer{Label: displayName(info), Name: ownName(info), Proto: info.Proto}, info.Headers)
 	name, fixed, err := r.commonName(info)
 	if err != nil && r.attempt != nil {
-		// It will refuse, so that both sides log why.
+		// The peer will refuse this CONNECT, so both sides log the reason.
 		return r.sendConnect(info, name, fixed)
 	}
 	if err != nil {
 		return err
 	}
-	mode, err := negotiateCompression(n.options().Cluster.Compression, info.Compression)
+	mode, err := negotiateCompression(m.options().Cluster.Compression, info.Compression)
 	if err != nil {
 		return refusal(err.Error())
 	}
 	r.compression = mode
 	if r.attempt != nil {
-		if !r.attempt.pooled && n.targets.identified(r.attempt.of, info.ID) {
-			if old := n.routes.inSlot(info.ID, soleSlot); old != nil {
-				old.probe(probeTime)
+		if !r.attempt.pooled && m.targets.identify(r.attempt.entry, info.ID) {
+			if old := m.routes.inSlot(info.ID, soleSlot); old != nil {
+				old.probe(probeTimeout)
 			}
 			return &transport.Ending{Reason: transport.ReasonDuplicateRoute}
 		}
 		if err := r.sendConnect(info, name, fixed); err != nil {
 			return err
 		}
-		own := n.routeInfo(r)
+		own := m.routeInfo(r)
 		own.Cluster, own.ClusterDynamic, own.Shoal.ClusterConfigured = name, !fixed, fixed
 		r.SendLine(own.Append(nil))
 	}
 	if wantsCompression(mode) {
-		// The rest of what was read is compressed, so the reader has to come back first.
-		r.AfterOperation(r.switchOver)
+		// The following bytes are compressed, so the reader must first consume this operation.
+		r.AfterOperation(r.startCompression)
 		return nil
 	}
 	switch {
 	case r.proof.expected != nil:
 		r.awaitsInfo = true
 		return nil
-	case r.proof.answer != "":
-		r.sendInfoAgain()
+	case r.proof.response != "":
+		r.sendSecondInfo()
 	}
-	return r.acquainted()
+	return r.finishHandshake()
 }
 
-// sendConnect introduces the node to a server that it has dialled, under the name that the cluster will have.
+// sendConnect sends CONNECT with credentials and the negotiated cluster name.
 func (r *route) sendConnect(info *wire.ServerInfo, name string, fixed bool) error {
 	o := r.mesh.routeConnect()
 	o.Cluster, o.ClusterDynamic = name, !fixed
@@ -178,32 +180,31 @@ func (r *route) sendConnect(info *wire.ServerInfo, name string, fixed bool) erro
 	return nil
 }
 
-// sendInfoAgain sends what replaces the first INFO, with the proof that the node owes the other side.
-func (r *route) sendInfoAgain() {
+// sendSecondInfo sends the INFO that replaces the first one and carries the listener's proof.
+func (r *route) sendSecondInfo() {
 	info := r.mesh.routeInfo(r)
-	info.Shoal.Proof, r.proof.answer = r.proof.answer, ""
+	info.Shoal.Proof, r.proof.response = r.proof.response, ""
 	r.SendLine(info.Append(nil))
 }
 
-// switchOver goes on when both sides have agreed to compress. A compressed stream begins with another
-// INFO, which replaces the first. Whoever has dialled sends it only after that of the other side:
-// nats-server can switch only between two reads, so it must not be sent anything compressed together
-// with what is not.
-func (r *route) switchOver() error {
+// startCompression switches the connection to compression. The compressed data begins with a second INFO. The
+// dialer waits for the listener's, because nats-server can switch only between two reads and must not get
+// plain and compressed bytes together.
+func (r *route) startCompression() error {
 	if err := r.Compress(encoderOptions(r.compression, time.Since(r.Start))); err != nil {
 		return err
 	}
 	r.awaitsInfo = true
 	if r.attempt == nil {
-		r.sendInfoAgain()
+		r.sendSecondInfo()
 	}
 	return nil
 }
 
-// introduceAgain carries out the INFO at the start of a compressed stream, or with a proof.
-func (r *route) introduceAgain(info *wire.ServerInfo) error {
+// handleSecondInfo handles the INFO that starts compression or carries the proof.
+func (r *route) handleSecondInfo(info *wire.ServerInfo) error {
 	if info.ID != r.peer().ID || isShoal(info) != r.isShoal {
-		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("INFO is of another server than the first one")}
+		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("the second INFO is from a different server")}
 	}
 	if err := r.verify(info); err != nil {
 		return err
@@ -216,34 +217,35 @@ func (r *route) introduceAgain(info *wire.ServerInfo) error {
 	if r.attempt != nil && wantsCompression(r.compression) {
 		r.SendLine(r.mesh.routeInfo(r).Append(nil))
 	}
-	return r.acquainted()
+	return r.finishHandshake()
 }
 
-// acquainted goes on when both sides have introduced themselves and agreed on what is to follow.
-func (r *route) acquainted() error {
+// finishHandshake runs when both sides are identified and authenticated. The arbiter registers the route
+// here.
+func (r *route) finishHandshake() error {
 	r.trust()
 	peer := r.peer()
 	if peer.Name == r.mesh.name {
-		// The newer one ends, and only because of a server that has shown that it belongs to the cluster.
-		if r.isOlder(peer) && r.belongs(&r.mesh.options().Cluster) {
+		// The newer server stops, but only if the older one is a proven member of the cluster.
+		if r.isOlder(peer) && r.isProvenMember(&r.mesh.options().Cluster) {
 			r.mesh.fail(&DuplicateNameError{Name: r.mesh.name, Own: r.mesh.Addr().String(), Other: r.hostport()})
 		} else if !r.isOlder(peer) {
-			r.mesh.targets.stops(time.Now(), peer.ID)
+			r.mesh.targets.markStopped(time.Now(), peer.ID)
 		}
 		return r.duplicateName(peer)
 	}
 	if err := r.joinCluster(); err != nil {
 		return err
 	}
-	if err := r.place(); err != nil {
+	if err := r.assignSlot(); err != nil {
 		return err
 	}
-	if _, fixed := r.mesh.cluster.get(); !fixed && !r.isShoal && r.attempt == nil && r.mesh.targets.pending(r.peer().ID) {
-		// Servers of a cluster without a name drop routes to agree on one. When a nats-server then
-		// dials this node again, it tells nobody of it; when it is dialled, it does.
+	if _, fixed := r.mesh.cluster.get(); !fixed && !r.isShoal && r.attempt == nil && r.mesh.targets.isPending(r.peer().ID) {
+		// Servers without a cluster name drop their routes to agree on one. A nats-server then announces this
+		// server to the others only if it is dialed, not if it dials.
 		return &transport.Ending{Reason: transport.ReasonDuplicateRoute}
 	}
-	if r.isShoal && r.mesh.id < r.peer().ID { // this node is the judge
+	if r.isShoal && r.mesh.id < r.peer().ID { // this server is the arbiter
 		if err := r.register(); err != nil {
 			return err
 		}
@@ -254,29 +256,29 @@ func (r *route) acquainted() error {
 
 // register makes the connection a route to its peer.
 func (r *route) register() *transport.Ending {
-	n := r.mesh
-	if n.targets.stopped(r.peer().ID) {
-		// It has said so on another connection, and is about to close this one.
+	m := r.mesh
+	if m.targets.hasStopped(r.peer().ID) {
+		// The peer said goodbye on another connection, and will close this one.
 		return &transport.Ending{Reason: transport.ReasonClientClosed}
 	}
-	first, old := n.routes.register(r)
+	first, old := m.routes.register(r)
 	if old != nil {
-		// It may be the one that died; if it does, the next attempt succeeds.
-		old.probe(probeTime)
+		// The old route may be dead. If the probe closes it, the next attempt succeeds.
+		old.probe(probeTimeout)
 		return &transport.Ending{Reason: transport.ReasonDuplicateRoute}
 	}
 	r.registered.Store(true)
-	n.engine.Alarms.Cancel(&r.handshake)
-	n.engine.Alarms.Set(&r.ping, time.Now().Add(n.options().FirstPing+rand.N(n.options().FirstPing/5)))
+	m.engine.Alarms.Cancel(&r.handshake)
+	m.engine.Alarms.Set(&r.ping, time.Now().Add(m.options().FirstPing+rand.N(m.options().FirstPing/5)))
 	r.Log(slog.LevelDebug, "Route registered")
 	if r.attempt != nil && r.attempt.pooled {
-		n.routes.poolDialed(r.peer().ID, r.attempt.poolIndex, true)
+		m.routes.poolDialed(r.peer().ID, r.attempt.poolIndex, true)
 	}
 	if first {
-		n.registered(r)
+		m.announcePeer(r)
 	}
 	r.Join()
-	for ; r.owed > 0; r.owed-- {
+	for ; r.pendingPongs > 0; r.pendingPongs-- {
 		r.SendLine(pongLine)
 	}
 	return nil

@@ -31,9 +31,9 @@ func TestRouteHandshakeErrors(t *testing.T) {
 		{name: "no ID", send: `CONNECT {"cluster":"C"}` + "\r\n" + `INFO {"cluster":"C"}` + "\r\n"},
 		{name: "its own name", send: `CONNECT {"cluster":"C"}` + "\r\n" + `INFO {"server_id":"X","server_name":"n","cluster":"C"}` + "\r\n",
 			want: "-ERR 'Duplicate server name \"n\"'\r\n"},
-		{name: "unknown verb", send: aRoute("X") + "SUB foo 1\r\n", want: "PING\r\n-ERR 'Unknown Protocol Operation'\r\n"},
-		{name: "malformed interest", send: aRoute("X") + "RS+ $G foo q\r\n", want: "PING\r\n"},
-		{name: "malformed message", send: aRoute("X") + "RMSG $G foo bar baz 2\r\nhi\r\n", want: "PING\r\n"},
+		{name: "unknown verb", send: natsHandshake("X") + "SUB foo 1\r\n", want: "PING\r\n-ERR 'Unknown Protocol Operation'\r\n"},
+		{name: "malformed interest", send: natsHandshake("X") + "RS+ $G foo q\r\n", want: "PING\r\n"},
+		{name: "malformed message", send: natsHandshake("X") + "RMSG $G foo bar baz 2\r\nhi\r\n", want: "PING\r\n"},
 		{name: "no password", send: `CONNECT {"cluster":"C"}` + "\r\n", want: "-ERR 'Authorization Violation'\r\n",
 			cluster: ClusterOptions{User: "u", Password: "p"}},
 		{name: "wrong password", send: `CONNECT {"cluster":"C","user":"u","pass":"q"}` + "\r\n", want: "-ERR 'Authorization Violation'\r\n",
@@ -41,36 +41,36 @@ func TestRouteHandshakeErrors(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.cluster.Name = "C"
-			n := startPeer(t, "n", tt.cluster, nil)
-			p := dialRoute(t, n, tt.send)
+			m := startPeer(t, "n", tt.cluster, nil)
+			p := dialRoute(t, m, tt.send)
 			p.WantEnd(tt.want)
-			wiretest.Eventually(t, "nothing is left", func() bool { return len(n.routes.everyone()) == 0 && n.broker.Index("").Subscriptions == 0 })
+			wiretest.Eventually(t, "nothing is left", func() bool { return len(m.routes.connections()) == 0 && m.broker.Index("").Subscriptions == 0 })
 		})
 	}
 }
 
-// TestGossip checks how news of servers travels.
-func TestGossip(t *testing.T) {
+// TestAnnouncements checks how servers are announced over routes.
+func TestAnnouncements(t *testing.T) {
 	t.Parallel()
-	n := startLone(t)
-	a := joinRoute(t, n, "A")
-	b := joinRoute(t, n, "B")
+	m := startLone(t)
+	a := joinRoute(t, m, "A")
+	b := joinRoute(t, m, "B")
 	info, err := wire.ParseInfo([]byte(strings.TrimPrefix(a.Line(), "INFO ")))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if info.ID != "B" || info.GossipMode != gossipStop || info.IP != "nats-route://127.0.0.1:1/" || info.Nonce != "" {
-		t.Errorf("A is told %+v", info)
+		t.Errorf("A received %+v", info)
 	}
-	b.Sync() // it is told nothing: A will dial it
-	// Who was dialled because of gossip says so, and the news ends here.
-	c := dialRoute(t, n, strings.Replace(aRoute("C"), `"server_id"`, `"gossip_mode":1,"server_id"`, 1))
+	b.Sync() // B gets no announcement, because A will dial it
+	// A server that dials after an announcement sets gossip_mode, and is not announced again.
+	c := dialRoute(t, m, strings.Replace(natsHandshake("C"), `"server_id"`, `"gossip_mode":1,"server_id"`, 1))
 	c.Want("PING\r\n")
 	c.Send("PONG\r\n")
 	c.Sync()
 	a.Sync()
 	b.Sync()
-	// The node dials whom it hears of.
+	// An announced server is dialed.
 	l, err := testNet.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func TestGossip(t *testing.T) {
 	}
 }
 
-// TestUnnamedClusterGrows checks that nodes which meet under invented names keep their routes.
+// TestUnnamedClusterGrows checks that routes survive changes of a generated cluster name.
 func TestUnnamedClusterGrows(t *testing.T) {
 	t.Parallel()
 	var nodes []*Mesh
@@ -111,7 +111,7 @@ func TestUnnamedClusterGrows(t *testing.T) {
 		for _, r := range nodes[0].Routes(false) {
 			ids[r.ID] = true
 		}
-		for _, r := range nodes[0].routes.everyone() {
+		for _, r := range nodes[0].routes.connections() {
 			if !ids[r.ID] {
 				t.Errorf("connection %d besides the routes", r.ID)
 			}
@@ -121,9 +121,9 @@ func TestUnnamedClusterGrows(t *testing.T) {
 	named := startPeer(t, "named", ClusterOptions{Name: "C"}, nodes[:1])
 	nodes = append(nodes, named)
 	waitForMesh(t, nodes)
-	for _, n := range nodes {
+	for _, m := range nodes {
 		wiretest.Eventually(t, "all have the configured name", func() bool {
-			name, fixed := n.cluster.get()
+			name, fixed := m.cluster.get()
 			return name == "C" && fixed
 		})
 	}
@@ -136,45 +136,44 @@ func TestUnnamedClusterGrows(t *testing.T) {
 
 func TestDuplicateRoute(t *testing.T) {
 	t.Parallel()
-	n := startLone(t)
-	p := joinRoute(t, n, "X")
-	// The peer decides. It would close a second connection, or accept it because the first is dead.
-	second := dialRoute(t, n, aRoute("X"))
+	m := startLone(t)
+	p := joinRoute(t, m, "X")
+	// The peer is the arbiter. It closes a second connection, or accepts it if the first is dead.
+	second := dialRoute(t, m, natsHandshake("X"))
 	second.Want("PING\r\n")
 	second.Conn.Close()
 	p.Sync()
-	third := dialRoute(t, n, aRoute("X"))
+	third := dialRoute(t, m, natsHandshake("X"))
 	third.Want("PING\r\n")
 	third.Send("PONG\r\n")
 	third.Sync()
 	p.WantEnd("")
-	if routes := n.Routes(false); len(routes) != 1 {
+	if routes := m.Routes(false); len(routes) != 1 {
 		t.Errorf("routes: %+v", routes)
 	}
 }
 
-// TestGoodbyeIsFinal has a server that says it stops while another connection to it is in its handshake,
-// and has news of it come late.
+// TestGoodbyeIsFinal checks that a pending handshake and a late announcement are ignored after a goodbye.
 func TestGoodbyeIsFinal(t *testing.T) {
 	t.Parallel()
-	n := startLone(t)
-	other := joinRoute(t, n, "A")
-	p := joinRoute(t, n, "X")
-	second := dialRoute(t, n, aRoute("X"))
+	m := startLone(t)
+	other := joinRoute(t, m, "A")
+	p := joinRoute(t, m, "X")
+	second := dialRoute(t, m, natsHandshake("X"))
 	second.Want("PING\r\n")
 	p.Send(`INFO {"server_id":"X","server_name":"X","cluster":"C","shoal":{"proto":3,"leaving":true}}` + "\r\n")
 	p.Sync()
 	p.Conn.Close()
-	wiretest.Eventually(t, "the route is gone", func() bool { return len(n.Routes(false)) == 1 })
+	wiretest.Eventually(t, "the route is gone", func() bool { return len(m.Routes(false)) == 1 })
 	second.Send("PONG\r\n")
 	second.WantEnd("")
 	other.Send(`INFO {"server_id":"X","server_name":"X","cluster":"C","host":"127.0.0.1","port":1}` + "\r\n")
-	for other.Line() != "PONG" { // which follows news of X from when it was there
+	for other.Line() != "PONG" { // skips the earlier announcement of X
 		other.Send("PING\r\n")
 	}
-	for _, p := range n.Targets() {
+	for _, p := range m.Targets() {
 		if p.ID == "X" {
-			t.Errorf("it is still looked for: %+v", p)
+			t.Errorf("it is still dialed: %+v", p)
 		}
 	}
 }

@@ -41,7 +41,7 @@ type testHost struct {
 	done     chan struct{}
 }
 
-func hostOf(n *Mesh) *testHost { return n.host.(*testHost) }
+func hostOf(m *Mesh) *testHost { return m.host.(*testHost) }
 
 func (h *testHost) Name() string                { return h.name }
 func (h *testHost) ClientURLs() (_, _ []string) { return nil, nil }
@@ -83,50 +83,50 @@ func newMesh(t testing.TB, o Options, accounts ...pubsub.AccountOptions) *Mesh {
 	}
 	h := &testHost{name: cmp.Or(o.ServerName, o.ID), done: make(chan struct{})}
 	h.running, h.stop = context.WithCancel(context.Background())
-	n, err := New(b, h, o)
+	m, err := New(b, h, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.secrets.keys = map[[2]string][]byte{{"u", "opensesame"}: testKey()}
-	return n
+	m.keyCache.keys = map[[2]string][]byte{{"u", "opensesame"}: testKey()}
+	return m
 }
 
 // testKey derives the key of the usual password only once, because that is slow by design.
-var testKey = sync.OnceValue(func() []byte { return new(secrets).key("u", "opensesame") })
+var testKey = sync.OnceValue(func() []byte { return new(keyCache).key("u", "opensesame") })
 
 // start runs a mesh as a node does, until the test ends.
-func start(t testing.TB, n *Mesh, afterListen ...func()) (err error) {
-	h := hostOf(n)
-	if err := n.Listen(h.running); err != nil {
+func start(t testing.TB, m *Mesh, afterListen ...func()) (err error) {
+	h := hostOf(m)
+	if err := m.Listen(h.running); err != nil {
 		return err
 	}
 	for _, f := range afterListen {
 		f()
 	}
 	alarms, stopAlarms := context.WithCancel(context.Background())
-	n.engine.Goroutines.Go(func() { n.engine.Alarms.Run(alarms) })
-	if n.Addr() != nil {
-		err = n.Start(h.running)
+	m.engine.Goroutines.Go(func() { m.engine.Alarms.Run(alarms) })
+	if m.Addr() != nil {
+		err = m.Start(h.running)
 	}
 	context.AfterFunc(h.running, func() {
-		n.Withdraw(true)
-		n.Close(func() {})
+		m.Withdraw(true)
+		m.Close(func() {})
 		stopAlarms()
-		n.engine.Goroutines.Wait()
+		m.engine.Goroutines.Wait()
 		close(h.done)
 	})
 	t.Cleanup(func() {
-		if err := shutdown(n); err != nil {
+		if err := shutdown(m); err != nil {
 			t.Error(err)
 		}
 	})
 	return cmp.Or(err, h.err())
 }
 
-func shutdown(n *Mesh) error {
-	hostOf(n).stop()
+func shutdown(m *Mesh) error {
+	hostOf(m).stop()
 	select {
-	case <-hostOf(n).done:
+	case <-hostOf(m).done:
 		return nil
 	case <-time.After(wiretest.Timeout):
 		return errors.New("the mesh does not stop")
@@ -136,21 +136,21 @@ func shutdown(n *Mesh) error {
 // startNode creates a mesh, applies tune to it and starts it.
 func startNode(t testing.TB, o Options, tune ...func(*Mesh)) *Mesh {
 	t.Helper()
-	n := newMesh(t, o)
+	m := newMesh(t, o)
 	for _, f := range tune {
-		f(n)
+		f(m)
 	}
-	if err := start(t, n); err != nil {
+	if err := start(t, m); err != nil {
 		t.Fatal(err)
 	}
-	return n
+	return m
 }
 
-func reload(t testing.TB, n *Mesh, change func(*Options)) {
+func reload(t testing.TB, m *Mesh, change func(*Options)) {
 	t.Helper()
-	o := *n.options()
+	o := *m.options()
 	change(&o)
-	if err := n.Reload(t.Context(), o); err != nil {
+	if err := m.Reload(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -161,9 +161,9 @@ type testClient struct {
 	broker *pubsub.Broker
 }
 
-func openClient(n *Mesh, nc net.Conn) *testClient {
-	c := &testClient{broker: n.broker}
-	c.Open(n.broker, nc, c)
+func openClient(m *Mesh, nc net.Conn) *testClient {
+	c := &testClient{broker: m.broker}
+	c.Open(m.broker, nc, c)
 	return c
 }
 
@@ -191,12 +191,12 @@ func (c *testClient) Handle(op *wire.Op) error {
 }
 
 // dial connects a client to the broker of a mesh and sends the given bytes.
-func dial(t testing.TB, n *Mesh, send string) *wiretest.Conn {
+func dial(t testing.TB, m *Mesh, send string) *wiretest.Conn {
 	t.Helper()
 	ours, theirs := memnet.Pipe()
-	context.AfterFunc(hostOf(n).running, func() { theirs.Close() })
-	c := openClient(n, ours)
+	context.AfterFunc(hostOf(m).running, func() { theirs.Close() })
+	c := openClient(m, ours)
 	c.SendLine([]byte("INFO {}\r\n"))
-	n.engine.Goroutines.Go(func() { c.Serve(nil) })
+	m.engine.Goroutines.Go(func() { c.Serve(nil) })
 	return wiretest.Open(t, theirs, send)
 }

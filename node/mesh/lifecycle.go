@@ -13,146 +13,146 @@ import (
 )
 
 // Listen opens the cluster port, if one is configured.
-func (n *Mesh) Listen(ctx context.Context) error {
-	o := &n.options().Cluster
+func (m *Mesh) Listen(ctx context.Context) error {
+	o := &m.options().Cluster
 	if o.Port == 0 {
 		return nil
 	}
 	addr := net.JoinHostPort(o.Host, strconv.Itoa(max(o.Port, 0)))
-	l, err := n.network.Listen(ctx, "tcp", addr)
+	l, err := m.network.Listen(ctx, "tcp", addr)
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", addr, err)
 	}
-	n.listener = l
-	n.routeHost, n.routePort = o.Host, n.listener.Addr().(*net.TCPAddr).Port
+	m.listener = l
+	m.routeHost, m.routePort = o.Host, m.listener.Addr().(*net.TCPAddr).Port
 	if o.Advertise != "" {
 		host, port, _ := transport.SplitAdvertised(o.Advertise) // was validated
-		n.routeHost = host
+		m.routeHost = host
 		if port != 0 {
-			n.routePort = port
+			m.routePort = port
 		}
 	}
-	n.members.sealed = !o.NoGossip && len(n.gossipKeys(o)) > 0
+	m.members.encrypted = !o.NoGossip && len(m.gossipKeys(o)) > 0
 	return nil
 }
 
 // Start accepts and dials peers until running ends. The cluster port must be open. Start waits for the interest of
 // the peers, so that the first message of the first client reaches all subscribers.
-func (n *Mesh) Start(running context.Context) error {
-	opts := &n.options().Cluster
-	n.asks.start(running)
-	if name, fixed := n.cluster.get(); fixed {
-		n.log.Info("Cluster name is " + name)
+func (m *Mesh) Start(running context.Context) error {
+	opts := &m.options().Cluster
+	m.requests.start(running)
+	if name, fixed := m.cluster.get(); fixed {
+		m.log.Info("Cluster name is " + name)
 	} else {
-		n.log.Info("Cluster name was not configured, the servers agree on one")
+		m.log.Info("Cluster name was not configured, the servers agree on one")
 	}
-	n.log.Info("Listening for route connections on " + n.Addr().String())
+	m.log.Info("Listening for route connections on " + m.Addr().String())
 	if opts.TLS != nil && opts.TLS.Config().InsecureSkipVerify {
-		n.log.Warn("The certificates of servers that this one connects to are not verified, as insecure wants it")
+		m.log.Warn("The certificates of servers that this one connects to are not verified, because insecure is set")
 	}
 	for _, u := range opts.Routes {
-		n.targets.configure(u)
+		m.targets.addConfigured(u)
 	}
 	if !opts.NoGossip {
-		switch err := n.members.start(running); {
+		switch err := m.members.start(running); {
 		case err == nil:
-			n.engine.Goroutines.Go(func() { n.members.run(running) })
+			m.engine.Goroutines.Go(func() { m.members.run(running) })
 		case len(opts.Join) > 0:
 			return fmt.Errorf("gossip: %w", err)
 		default:
-			n.log.Warn("This node does not gossip", "error", err)
+			m.log.Warn("This node does not gossip", "error", err)
 		}
 	}
-	for _, r := range n.routes.list() {
-		n.rememberPeer(r) // gossip does not know restored routes yet
+	for _, r := range m.routes.perPeer() {
+		m.rememberPeer(r) // gossip does not know restored routes yet
 	}
-	if text := n.openPort(n.listener.Addr().(*net.TCPAddr)); text != "" {
-		n.log.Warn(text)
+	if text := m.openPortWarning(m.listener.Addr().(*net.TCPAddr)); text != "" {
+		m.log.Warn(text)
 	}
-	n.engine.Goroutines.Go(func() { n.peerLog.run(running) })
-	n.engine.Goroutines.Go(func() { n.acceptRoutes(running) })
-	n.engine.Goroutines.Go(func() { n.dialAll(running) })
-	n.readiness.wait(running, opts.ReadyTimeout)
-	n.SetState(membership.Active)
+	m.engine.Goroutines.Go(func() { m.peerLog.run(running) })
+	m.engine.Goroutines.Go(func() { m.acceptRoutes(running) })
+	m.engine.Goroutines.Go(func() { m.runDialer(running) })
+	m.readiness.wait(running, opts.ReadyTimeout)
+	m.SetState(membership.Active)
 	return nil
 }
 
 // clusterPort returns the number of the port for routes and gossip.
-func (n *Mesh) clusterPort() int { return n.listener.Addr().(*net.TCPAddr).Port }
+func (m *Mesh) clusterPort() int { return m.listener.Addr().(*net.TCPAddr).Port }
 
 // acceptRoutes accepts peers until the listener is closed.
-func (n *Mesh) acceptRoutes(ctx context.Context) {
-	n.acceptor.Run(ctx, n.engine.WithSpareFile(n.listener), n.log, "peer", func(nc net.Conn) {
-		r := n.newRoute(nc, nil)
-		if !n.routes.add(r) {
+func (m *Mesh) acceptRoutes(ctx context.Context) {
+	m.acceptor.Run(ctx, m.engine.WithSpareFile(m.listener), m.log, "peer", func(nc net.Conn) {
+		r := m.newRoute(nc, nil)
+		if !m.routes.add(r) {
 			r.discard()
 			return
 		}
-		if n.engine.OutOfFiles() {
-			n.host.FreeFile()
+		if m.engine.OutOfFiles() {
+			m.host.FreeFile()
 		}
-		r.newcomer = n.strangers.Enter(r.Addr(), r.giveWay)
-		r.begin()
+		r.ticket = m.lobby.Enter(r.Addr(), r.evict)
+		r.start()
 	})
 }
 
 // Withdraw asks the peers to send neither clients nor messages for queue groups here. If leaving is true, it also
 // closes the cluster port, and the peers stop dialing this server.
-func (n *Mesh) Withdraw(leaving bool) {
-	if n.listener == nil {
+func (m *Mesh) Withdraw(leaving bool) {
+	if m.listener == nil {
 		return
 	}
 	if leaving {
-		n.listener.Close()
+		m.listener.Close()
 	}
-	n.broker.WithdrawQueues()
-	info := n.routeInfo(nil)
+	m.broker.WithdrawQueues()
+	info := m.routeInfo(nil)
 	info.LameDuck = true
 	info.Shoal.Leaving = leaving
-	n.routes.broadcast(info.Append(nil))
+	m.routes.broadcast(info.Append(nil))
 }
 
 // Addr returns the address of the listener for routes, or nil if there is none.
-func (n *Mesh) Addr() net.Addr {
-	if n.listener == nil {
+func (m *Mesh) Addr() net.Addr {
+	if m.listener == nil {
 		return nil
 	}
-	return n.listener.Addr()
+	return m.listener.Addr()
 }
 
 // Close leaves the cluster, after Withdraw(true). While the goodbye spreads by gossip, it calls finish, which may
 // still send messages to peers. Then it closes all routes and streams, and waits for the stream handlers.
 // The caller waits for the goroutines of the engine.
-func (n *Mesh) Close(finish func()) {
+func (m *Mesh) Close(finish func()) {
 	var notified []string
-	for _, r := range n.routes.list() {
+	for _, r := range m.routes.perPeer() {
 		notified = append(notified, r.peer().ID)
 	}
 	var left sync.WaitGroup
-	left.Go(func() { n.members.leave(notified) })
+	left.Go(func() { m.members.leave(notified) })
 	finish()
-	n.routes.close(&transport.Ending{Reason: transport.ReasonServerShutdown})
-	n.streams.close()
-	n.streams.handlers.Wait()
+	m.routes.close(&transport.Ending{Reason: transport.ReasonServerShutdown})
+	m.streams.close()
+	m.streams.handlers.Wait()
 	left.Wait()
-	n.members.close()
+	m.members.close()
 }
 
 // Cut closes all routes and streams at once, drops their backlog, and refuses new ones.
-func (n *Mesh) Cut() {
+func (m *Mesh) Cut() {
 	e := &transport.Ending{Reason: transport.ReasonServerShutdown}
-	n.streams.close()
-	n.routes.refuse(e)
-	for _, r := range n.routes.everyone() {
+	m.streams.close()
+	m.routes.refuse(e)
+	for _, r := range m.routes.connections() {
 		r.Cut(e)
 	}
 }
 
 // Stuck reports whether one connection blocks the accept loop of the cluster port.
-func (n *Mesh) Stuck(now time.Time) bool { return n.acceptor.Stuck(now) }
+func (m *Mesh) Stuck(now time.Time) bool { return m.acceptor.Stuck(now) }
 
 // fail stops the server.
-func (n *Mesh) fail(err error) {
-	n.failed.Store(true)
-	n.host.Fail(err)
+func (m *Mesh) fail(err error) {
+	m.failed.Store(true)
+	m.host.Fail(err)
 }

@@ -14,57 +14,57 @@ import (
 	"shoal/wire"
 )
 
-// members ties the node to the gossip of its cluster. Gossip proposes whom to have a route to, and
-// whom to distrust; the route's own PING decides.
+// members connects the mesh to gossip. Gossip suggests which servers to dial and which routes to probe. Only
+// a route's own ping decides whether it is closed.
 type members struct {
-	mesh    *Mesh
-	cluster atomic.Pointer[membership.Cluster] // nil while the node does not gossip
-	packets net.PacketConn
-	local   bool        // gossip stays on this machine; does not change once gossip has begun
-	sealed  bool        // gossip is encrypted, likewise
-	route   string      // address for routes that gossip tells others, likewise
-	settled atomic.Bool // who was found at the start is known to the dialer
-	quiet   quietRoutes
-	missing missing
-	drift   driftLog
-	alone   alone
+	mesh      *Mesh
+	cluster   atomic.Pointer[membership.Cluster] // nil without gossip
+	packets   net.PacketConn
+	local     bool        // gossip stays on this machine; set before gossip starts
+	encrypted bool        // gossip is encrypted; set by Listen
+	route     string      // the cluster address that gossip advertises; set before gossip starts
+	settled   atomic.Bool // the initial members have been added to the targets
+	idle      idlePinger
+	missing   missing
+	drift     driftLog
+	alone     alone
 }
 
-// membersTick is how often the node looks at the members although nothing is said to have changed.
-const membersTick = 2 * time.Second
+// membersInterval is how often the members are checked if gossip signals no change.
+const membersInterval = 2 * time.Second
 
-// start begins to gossip. It fails if the node cannot: routes that are configured work all the same.
-func (m *members) start(ctx context.Context) error {
-	n := m.mesh
-	opts := &n.options().Cluster
-	advertise, err := m.advertise(ctx)
+// start starts gossip. Configured routes work even if it fails.
+func (g *members) start(ctx context.Context) error {
+	m := g.mesh
+	opts := &m.options().Cluster
+	advertise, err := g.advertise(ctx)
 	if err != nil {
 		return err
 	}
-	keys := n.gossipKeys(opts)
+	keys := m.gossipKeys(opts)
 	host := opts.Host
 	if len(keys) == 0 && !opts.InsecureGossip && !advertise.Addr().IsLoopback() {
-		m.local = true
-		advertise = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(n.clusterPort()))
+		g.local = true
+		advertise = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(m.clusterPort()))
 		host = advertise.Addr().String()
 	}
-	m.route = net.JoinHostPort(advertise.Addr().String(), strconv.Itoa(int(advertise.Port())))
-	addr := net.JoinHostPort(host, strconv.Itoa(n.clusterPort()))
-	if m.packets, err = n.network.ListenPacket(ctx, "udp", addr); err != nil {
-		n.log.Warn("Gossip has no UDP port, and goes over TCP", "error", err)
-		m.packets = nil
+	g.route = net.JoinHostPort(advertise.Addr().String(), strconv.Itoa(int(advertise.Port())))
+	addr := net.JoinHostPort(host, strconv.Itoa(m.clusterPort()))
+	if g.packets, err = m.network.ListenPacket(ctx, "udp", addr); err != nil {
+		m.log.Warn("Gossip has no UDP port, and goes over TCP", "error", err)
+		g.packets = nil
 	}
 	var client string
-	if urls, _ := n.host.ClientURLs(); len(urls) > 0 && !opts.NoAdvertise {
+	if urls, _ := m.host.ClientURLs(); len(urls) > 0 && !opts.NoAdvertise {
 		client = urls[0]
 	}
 	cluster, err := membership.Start(ctx, membership.Options{
-		ID:             n.id,
-		Name:           n.host.Name(),
-		GeneratedName:  n.options().ServerName == "",
-		Cluster:        n.cluster.get,
-		Version:        n.options().Version,
-		Route:          m.route,
+		ID:             m.id,
+		Name:           m.host.Name(),
+		GeneratedName:  m.options().ServerName == "",
+		Cluster:        m.cluster.get,
+		Version:        m.options().Version,
+		Route:          g.route,
 		Client:         client,
 		Advertise:      advertise,
 		Profile:        opts.GossipProfile,
@@ -72,28 +72,28 @@ func (m *members) start(ctx context.Context) error {
 		StateDir:       opts.StateDir,
 		Keys:           keys,
 		SaveKeys:       opts.KeepGossipKeys,
-		Packets:        m.packets,
-		Dial:           n.dialGossip,
-		ReachedByPeers: n.isReached,
-		OnStop:         func() { n.fail(errGossipStopped) },
-		Logger:         n.log,
+		Packets:        g.packets,
+		Dial:           m.dialGossip,
+		ReachedByPeers: m.isReachedByPeers,
+		OnStop:         func() { m.fail(errGossipStopped) },
+		Logger:         m.log,
 	})
 	if err != nil {
-		if m.packets != nil {
-			m.packets.Close()
+		if g.packets != nil {
+			g.packets.Close()
 		}
 		return err
 	}
-	m.cluster.Store(cluster)
-	if err := cluster.SetTag(driftTag, digests(n.options().Settings)); err != nil {
-		n.log.Warn("Others will not see whether this server is configured like them", "error", err)
+	g.cluster.Store(cluster)
+	if err := cluster.SetTag(driftTag, digests(m.options().Settings)); err != nil {
+		m.log.Warn("Cannot publish the digest of the settings by gossip", "error", err)
 	}
 	return nil
 }
 
-// knows reports whether a peer is a member that lives, in the same gossip as this node.
-func (m *members) knows(peer *wire.ServerInfo) bool {
-	c := m.cluster.Load()
+// isLive reports whether a peer is a live member.
+func (g *members) isLive(peer *wire.ServerInfo) bool {
+	c := g.cluster.Load()
 	if c == nil || !isShoal(peer) || peer.Shoal.Gossip != membership.Version {
 		return false
 	}
@@ -101,16 +101,16 @@ func (m *members) knows(peer *wire.ServerInfo) bool {
 	return ok && member.IsLive()
 }
 
-// isSettled reports whether who was found at the start is known to the dialer.
-func (m *members) isSettled() bool { return m.cluster.Load() == nil || m.settled.Load() }
+// isSettled reports whether the initial members have been added to the targets.
+func (g *members) isSettled() bool { return g.cluster.Load() == nil || g.settled.Load() }
 
-// run brings the dialer and the routes in line with what gossip says until ctx ends.
-func (m *members) run(ctx context.Context) {
-	c := m.cluster.Load()
-	tick := time.NewTicker(membersTick)
+// run applies the member list to the dialer and the routes until ctx ends.
+func (g *members) run(ctx context.Context) {
+	c := g.cluster.Load()
+	tick := time.NewTicker(membersInterval)
 	defer tick.Stop()
 	for {
-		m.apply(time.Now())
+		g.apply(time.Now())
 		select {
 		case <-ctx.Done():
 			return
@@ -120,46 +120,46 @@ func (m *members) run(ctx context.Context) {
 	}
 }
 
-// apply does what follows from the members as they are now.
-func (m *members) apply(now time.Time) {
-	n, c := m.mesh, m.cluster.Load()
-	contacted := c.Contacted() // before the members are looked at
+// apply updates the targets, the probes and the health reports from the current members.
+func (g *members) apply(now time.Time) {
+	m, c := g.mesh, g.cluster.Load()
+	contacted := c.Contacted() // read first, so that the list is at least as new
 	for _, member := range c.Members() {
 		if member.Self {
 			continue
 		}
-		m.follow(&member, now)
+		g.applyMember(&member, now)
 	}
-	m.quiet.try(n, now)
-	m.missing.update(n, c, now)
-	m.drift.update(n, c.Members(), now)
-	n.peerLog.wake()
-	n.host.StateSaved(c.StateError())
-	if contacted || len(n.options().Cluster.Join) == 0 || c.Health().LastJoinError != "" {
-		if !m.settled.Swap(true) {
-			n.readiness.check()
+	g.idle.pingNext(m, now)
+	g.missing.update(m, c, now)
+	g.drift.update(m, c.Members(), now)
+	m.peerLog.wake()
+	m.host.StateSaved(c.StateError())
+	if contacted || len(m.options().Cluster.Join) == 0 || c.Health().LastJoinError != "" {
+		if !g.settled.Swap(true) {
+			m.readiness.check()
 		}
 	}
 }
 
-// follow does what follows from one member. What gossip says is only a reason to look: whether messages go to a
-// peer, and whether its route stays, is up to what comes over the route.
-func (m *members) follow(member *membership.Member, now time.Time) {
-	n := m.mesh
-	routes := n.routes.to(member.ID)
+// applyMember dials or probes one member. Gossip only triggers the check. The traffic on a route decides
+// whether it stays and gets messages.
+func (g *members) applyMember(member *membership.Member, now time.Time) {
+	m := g.mesh
+	routes := m.routes.to(member.ID)
 	switch member.Liveness {
 	case membership.Alive:
 		if member.Route != "" {
-			n.targets.propose(now, member.ID, member.Route, member.Since)
+			m.targets.addMember(now, member.ID, member.Route, member.Since)
 		}
 	case membership.Suspect:
 		for _, r := range routes {
 			r.Watch()
-			r.probe(suspectTime)
+			r.probe(suspectTimeout)
 		}
 	case membership.Failed:
 		for _, r := range routes {
-			within := failedTime
+			within := failedTimeout
 			if r.reach() == unreachable {
 				within = 0
 			}
@@ -167,44 +167,42 @@ func (m *members) follow(member *membership.Member, now time.Time) {
 			r.probe(within)
 		}
 	case membership.Left:
-		// It closes its routes itself when all that its clients have sent is on its way.
-		n.targets.left(member.ID)
+		// The member closes its routes itself after it has forwarded the last messages of its clients.
+		m.targets.removeDiscovered(member.ID)
 		for _, r := range routes {
-			r.probe(failedTime)
+			r.probe(failedTimeout)
 		}
 	}
 }
 
-// How long a route to a member may take to answer that others suspect, or that has failed. A suspicion
-// alone is no reason to cut a route: on a network that loses packets there are many, and the answer can be
-// behind messages that TCP needs long for.
+// The probe timeouts for suspected and for failed members. Suspicion alone does not cut a route: it is
+// frequent on a lossy network, where the PONG may also be queued behind slow data.
 const (
-	suspectTime = slowTime
-	failedTime  = 1500 * time.Millisecond
+	suspectTimeout = slowTimeout
+	failedTimeout  = 1500 * time.Millisecond
 )
 
 // version returns the version of gossip that the node speaks, 0 if it does not gossip.
-func (m *members) version() int {
-	if m.cluster.Load() == nil {
+func (g *members) version() int {
+	if g.cluster.Load() == nil {
 		return 0
 	}
 	return membership.Version
 }
 
-// reaches reports whether the node may gossip with a server at that address.
-func (m *members) reaches(addr string) bool {
+// mayGossipWith reports whether gossip with the given address is allowed.
+func (g *members) mayGossipWith(addr string) bool {
 	at, err := netip.ParseAddrPort(addr)
-	return !m.local || err != nil || at.Addr().Unmap().IsLoopback()
+	return !g.local || err != nil || at.Addr().Unmap().IsLoopback()
 }
 
-// stream takes a stream of gossip that was accepted on the cluster port. It calls proved when the other side has
-// shown that it belongs to the cluster.
-func (m *members) stream(nc net.Conn, proved func()) {
-	c := m.cluster.Load()
+// serveStream passes an accepted stream to gossip, which calls proved when the peer has authenticated.
+func (g *members) serveStream(nc net.Conn, proved func()) {
+	c := g.cluster.Load()
 	switch {
 	case c == nil:
-	case !m.reaches(nc.RemoteAddr().String()):
-		m.mesh.log.Debug("Refused gossip of another machine, since there is neither a password nor a gossip key here", "from", nc.RemoteAddr())
+	case !g.mayGossipWith(nc.RemoteAddr().String()):
+		g.mesh.log.Debug("Refused gossip of another machine, since there is neither a password nor a gossip key here", "from", nc.RemoteAddr())
 	default:
 		c.ServeStream(nc, proved)
 		return
@@ -212,73 +210,74 @@ func (m *members) stream(nc net.Conn, proved func()) {
 	nc.Close()
 }
 
-// errGossipStopped is why a node stops whose gossip has: the others would take it for dead, and go on without
-// it, while its clients would not notice.
-var errGossipStopped = errors.New("gossip has stopped by itself, start the server again")
+// errGossipStopped stops a server whose gossip has ended. The others would consider it dead, and its clients
+// would not notice.
+var errGossipStopped = errors.New("gossip stopped unexpectedly, restart the server")
 
 // SetState publishes the state of this server by gossip.
-func (n *Mesh) SetState(s membership.State) {
-	c := n.Membership()
+func (m *Mesh) SetState(s membership.State) {
+	c := m.Membership()
 	if c == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if err := c.SetState(ctx, s); err != nil {
-		n.log.Debug("Gossip did not take the new state", "state", s, "error", err)
+		m.log.Debug("Cannot publish the new state by gossip", "state", s, "error", err)
 	}
 }
 
-// leave says goodbye to the other members, if there is somebody to hear it. Those who are told by a route know it.
-func (m *members) leave(told []string) {
-	c := m.cluster.Load()
+// leave says goodbye to the other members, if there are any. The members in notified already know it from
+// their routes.
+func (g *members) leave(notified []string) {
+	c := g.cluster.Load()
 	if c == nil || !c.Health().Joined {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	if err := c.Leave(ctx, told...); err != nil {
-		m.mesh.log.Debug("Gossip did not say goodbye", "error", err)
+	if err := c.Leave(ctx, notified...); err != nil {
+		g.mesh.log.Debug("Gossip did not say goodbye", "error", err)
 	}
 }
 
-// leaves notes that a peer has said that it is about to stop.
-func (m *members) leaves(id string) {
-	if c := m.cluster.Load(); c != nil {
+// markLeaving passes a peer's goodbye on to gossip.
+func (g *members) markLeaving(id string) {
+	if c := g.cluster.Load(); c != nil {
 		c.MarkLeaving(id)
 	}
 }
 
 // close ends gossip.
-func (m *members) close() {
-	c := m.cluster.Load()
+func (g *members) close() {
+	c := g.cluster.Load()
 	if c == nil {
 		return
 	}
 	if err := c.Close(); err != nil {
-		m.mesh.log.Debug("Gossip did not end well", "error", err)
+		g.mesh.log.Debug("Cannot close gossip", "error", err)
 	}
-	if m.packets != nil {
-		m.packets.Close()
+	if g.packets != nil {
+		g.packets.Close()
 	}
 }
 
-// advertise returns the address for gossip that others are told: what is configured, or the address
-// that the node listens on, or, if that is a wildcard, the one that leads to others.
-func (m *members) advertise(ctx context.Context) (netip.AddrPort, error) {
-	n := m.mesh
-	host := n.routeHost
+// advertise returns the gossip address: the configured one or the listening one. A wildcard is replaced by
+// the source address towards the peers.
+func (g *members) advertise(ctx context.Context) (netip.AddrPort, error) {
+	m := g.mesh
+	host := m.routeHost
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
 		var ok bool
-		if host, ok = outward(ctx, n.network, &n.options().Cluster); !ok {
-			n.log.Warn("This machine has only loopback addresses, so other machines will not find this server by gossip: " +
+		if host, ok = sourceAddress(ctx, m.network, &m.options().Cluster); !ok {
+			m.log.Warn("This machine has only loopback addresses, so other machines will not find this server by gossip: " +
 				"restart it when there is a network, or use --cluster_advertise")
 		}
 	}
-	if opts := &n.options().Cluster; isLoopback(host) && opts.Advertise == "" {
-		if source, _ := outward(ctx, n.network, opts); !isLoopback(source) {
-			n.log.Warn(fmt.Sprintf("This server listens for others on %s alone, where those on other machines cannot reach it: "+
-				"add --cluster nats://0.0.0.0:%d", host, n.routePort))
+	if opts := &m.options().Cluster; isLoopback(host) && opts.Advertise == "" {
+		if source, _ := sourceAddress(ctx, m.network, opts); !isLoopback(source) {
+			m.log.Warn(fmt.Sprintf("This server listens for peers only on %s, where other machines cannot reach it: "+
+				"add --cluster nats://0.0.0.0:%d", host, m.routePort))
 		}
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -291,16 +290,16 @@ func (m *members) advertise(ctx context.Context) (netip.AddrPort, error) {
 			ip = other.Unmap()
 		}
 	}
-	return netip.AddrPortFrom(ip, uint16(n.routePort)), nil
+	return netip.AddrPortFrom(ip, uint16(m.routePort)), nil
 }
 
 // list returns all known members, or nil without gossip.
-func (m *members) list() []membership.Member {
-	if c := m.cluster.Load(); c != nil {
+func (g *members) list() []membership.Member {
+	if c := g.cluster.Load(); c != nil {
 		return c.Members()
 	}
 	return nil
 }
 
 // Membership returns the gossip of the node, nil if it does not gossip.
-func (n *Mesh) Membership() *membership.Cluster { return n.members.cluster.Load() }
+func (m *Mesh) Membership() *membership.Cluster { return m.members.cluster.Load() }

@@ -14,7 +14,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// startMembers runs nodes that find each other by gossip, of which they know the first one.
+// startMembers starts servers that gossip, with the first as their seed.
 func startMembers(t testing.TB, n int) []*Mesh {
 	t.Helper()
 	var nodes []*Mesh
@@ -37,12 +37,12 @@ func startMember(t testing.TB, name string, seeds ...*Mesh) *Mesh {
 func TestMeshByGossip(t *testing.T) {
 	t.Parallel()
 	nodes := startMembers(t, 4)
-	wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
-	for _, n := range nodes {
+	wantFullDelivery(t, nodes, subscribeEverywhere(t, nodes))
+	for _, m := range nodes {
 		wiretest.Eventually(t, "all members are known as alive and active", func() bool {
 			alive := 0
-			for _, m := range n.members.list() {
-				if m.Liveness == membership.Alive && m.State == membership.Active {
+			for _, member := range m.members.list() {
+				if member.Liveness == membership.Alive && member.State == membership.Active {
 					alive++
 				}
 			}
@@ -54,11 +54,11 @@ func TestMeshByGossip(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitForMesh(t, nodes[:3])
-	for _, n := range nodes[:3] {
+	for _, m := range nodes[:3] {
 		wiretest.Eventually(t, "the member has left", func() bool {
-			for _, m := range n.members.list() {
-				if m.ID == gone.id {
-					return m.Liveness == membership.Left
+			for _, member := range m.members.list() {
+				if member.ID == gone.id {
+					return member.Liveness == membership.Left
 				}
 			}
 			return true
@@ -66,8 +66,8 @@ func TestMeshByGossip(t *testing.T) {
 	}
 }
 
-// TestRouteSaysGoodbye has a node stop whose goodbye by gossip gets lost: the others know it by their routes, and
-// take it neither for a suspect nor for failed.
+// TestRouteSaysGoodbye stops a server whose gossip goodbye is lost. The peers get the goodbye over their
+// routes, and never mark it as suspect or failed.
 func TestRouteSaysGoodbye(t *testing.T) {
 	t.Parallel()
 	nodes := startMembers(t, 3)
@@ -77,22 +77,22 @@ func TestRouteSaysGoodbye(t *testing.T) {
 		t.Fatal(err)
 	}
 	gone.Withdraw(true)
-	for _, n := range nodes[:2] {
+	for _, m := range nodes[:2] {
 		wiretest.Eventually(t, "the peer knows", func() bool {
-			routes := n.routes.to(gone.id)
+			routes := m.routes.to(gone.id)
 			return len(routes) == 0 || routes[0].leaving.Load()
 		})
 	}
 	if err := shutdown(gone); err != nil {
 		t.Fatal(err)
 	}
-	for _, n := range nodes[:2] {
+	for _, m := range nodes[:2] {
 		wiretest.Eventually(t, "the member has left", func() bool {
-			m, ok := n.members.cluster.Load().Member(gone.id)
-			if !ok || m.Liveness == membership.Suspect || m.Liveness == membership.Failed {
-				t.Fatalf("%s takes it for %v (known %v)", n.host.Name(), m.Liveness, ok)
+			member, ok := m.members.cluster.Load().Member(gone.id)
+			if !ok || member.Liveness == membership.Suspect || member.Liveness == membership.Failed {
+				t.Fatalf("%s takes it for %v (known %v)", m.host.Name(), member.Liveness, ok)
 			}
-			return m.Liveness == membership.Left
+			return member.Liveness == membership.Left
 		})
 	}
 }
@@ -102,14 +102,14 @@ func TestFirstMessageAfterJoin(t *testing.T) {
 	t.Parallel()
 	nodes := startMembers(t, 3)
 	var subs []*wiretest.Conn
-	for _, n := range nodes {
-		s := dial(t, n, wiretest.ConnectQuiet+"SUB first 1\r\n")
+	for _, m := range nodes {
+		s := dial(t, m, wiretest.ConnectQuiet+"SUB first 1\r\n")
 		s.Sync()
 		subs = append(subs, s)
 	}
 	for i := range 5 {
-		n := startMember(t, fmt.Sprintf("late%d", i), nodes[i%3])
-		p := dial(t, n, wiretest.ConnectQuiet+"PUB first 2\r\nhi\r\n")
+		m := startMember(t, fmt.Sprintf("late%d", i), nodes[i%3])
+		p := dial(t, m, wiretest.ConnectQuiet+"PUB first 2\r\nhi\r\n")
 		p.Sync()
 		for _, s := range subs {
 			s.Want(wiretest.Msg("first", "1", "hi"))
@@ -117,8 +117,8 @@ func TestFirstMessageAfterJoin(t *testing.T) {
 	}
 }
 
-// TestRefusedServersInTheLog has servers be refused again and again that have the name of a running one, or belong to another
-// cluster. Neither side tells of each attempt.
+// TestRefusedServersInTheLog checks that repeated refusals for a duplicate server name or another cluster
+// name do not flood the log.
 func TestRefusedServersInTheLog(t *testing.T) {
 	t.Parallel()
 	var log, otherLog wiretest.Log
@@ -130,7 +130,7 @@ func TestRefusedServersInTheLog(t *testing.T) {
 	}
 	cluster.Join = []string{a.Addr().String()}
 	newcomers := 0
-	wiretest.Eventually(t, "the older one tells of a newcomer", func() bool {
+	wiretest.Eventually(t, "the older server logs the duplicate", func() bool {
 		if start(t, newMesh(t, Options{ServerName: "same", Cluster: cluster})) == nil {
 			t.Fatal("there are two servers with one name")
 		}
@@ -149,8 +149,7 @@ func TestRefusedServersInTheLog(t *testing.T) {
 	}
 }
 
-// TestNodesWithRoutesGossip checks that nodes which were told of each other by --routes alone become
-// members of one cluster, too.
+// TestNodesWithRoutesGossip checks that servers also gossip if they have only --routes.
 func TestNodesWithRoutesGossip(t *testing.T) {
 	t.Parallel()
 	var nodes []*Mesh

@@ -47,14 +47,14 @@ type Mesh struct {
 	cluster clusterName
 	failed  atomic.Bool // the mesh has called Host.Fail
 
-	listener      net.Listener // nil without a cluster port
-	routeHost     string       // the advertised address
-	routePort     int
-	acceptor      transport.Acceptor
-	strangers     throttle.Lobby  // accepted connections that have not authenticated yet
-	strangerLines throttle.PerKey // limits the log lines about them
-	peerFailures  *auth.Limiter   // counts failed logins, apart from those of clients
-	secrets       secrets
+	listener   net.Listener // nil without a cluster port
+	routeHost  string       // the advertised address
+	routePort  int
+	acceptor   transport.Acceptor
+	lobby      throttle.Lobby  // accepted connections that have not authenticated yet
+	refusalLog throttle.PerKey // limits the log lines about them
+	logins     *auth.Limiter   // counts failed logins, apart from those of clients
+	keyCache   keyCache
 
 	targets    targets
 	dialWake   chan struct{}
@@ -64,7 +64,7 @@ type Mesh struct {
 	readiness readiness
 	members   members
 	peerLog   peerLog
-	asks      asks
+	requests  requests
 	streams   streams
 }
 
@@ -76,33 +76,33 @@ func New(b *pubsub.Broker, host Host, o Options) (*Mesh, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
 	}
-	n := &Mesh{
-		broker:       b,
-		engine:       b.Engine,
-		host:         host,
-		network:      o.Network,
-		log:          o.Logger,
-		id:           o.ID,
-		name:         cmp.Or(o.ServerName, o.ID),
-		start:        o.Start,
-		peerFailures: auth.NewLimiter(),
-		dialWake:     make(chan struct{}, 1),
+	m := &Mesh{
+		broker:   b,
+		engine:   b.Engine,
+		host:     host,
+		network:  o.Network,
+		log:      o.Logger,
+		id:       o.ID,
+		name:     cmp.Or(o.ServerName, o.ID),
+		start:    o.Start,
+		logins:   auth.NewLimiter(),
+		dialWake: make(chan struct{}, 1),
 	}
-	n.opts.Store(&o)
-	n.routes.init()
-	n.streams.init()
-	n.streams.register(gossipWord, admitGossip)
-	n.cluster.init(o.Cluster.Name)
-	n.targets.init(o.Cluster.ConnectRetries, n.wakeDialer)
-	n.readiness.init(n)
-	n.members.mesh = n
-	n.peerLog.init(n)
-	n.strangers.Max = o.MaxUnauthenticated
-	n.asks.init(n)
-	n.HandleRequest(verbFigures, false, n.answerRoutes)
+	m.opts.Store(&o)
+	m.routes.init()
+	m.streams.init()
+	m.streams.register(gossipWord, admitGossip)
+	m.cluster.init(o.Cluster.Name)
+	m.targets.init(o.Cluster.ConnectRetries, m.wakeDialer)
+	m.readiness.init(m)
+	m.members.mesh = m
+	m.peerLog.init(m)
+	m.lobby.Max = o.MaxUnauthenticated
+	m.requests.init(m)
+	m.HandleRequest(figuresCommand, false, m.listRoutes)
 	b.RestrictRoutes(o.Cluster.Permissions.rules())
-	return n, nil
+	return m, nil
 }
 
 // options returns the current options. A reload replaces them and never modifies them.
-func (n *Mesh) options() *Options { return n.opts.Load() }
+func (m *Mesh) options() *Options { return m.opts.Load() }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestNewNamesInvalidField(t *testing.T) {
-	n := newMesh(t, Options{})
+	m := newMesh(t, Options{})
 	for field, spoil := range map[string]func(*Options){
 		"ID":                 func(o *Options) { o.ID = "" },
 		"Start":              func(o *Options) { o.Start = time.Time{} },
@@ -22,10 +22,10 @@ func TestNewNamesInvalidField(t *testing.T) {
 		"IdlePing":           func(o *Options) { o.IdlePing = -1 },
 		"pool_size":          func(o *Options) { o.Cluster.PoolSize = -1 },
 	} {
-		o := *n.options()
+		o := *m.options()
 		spoil(&o)
-		_, err := New(n.broker, n.host, o)
-		for _, err := range []error{err, n.Reload(t.Context(), o)} {
+		_, err := New(m.broker, m.host, o)
+		for _, err := range []error{err, m.Reload(t.Context(), o)} {
 			if err == nil || !strings.Contains(err.Error(), field) {
 				t.Errorf("%s: got %v", field, err)
 			}
@@ -34,14 +34,14 @@ func TestNewNamesInvalidField(t *testing.T) {
 }
 
 func TestStuckAcceptLoop(t *testing.T) {
-	n := startLone(t)
-	stuck := func() bool { return n.Stuck(time.Now().Add(time.Hour)) }
+	m := startLone(t)
+	stuck := func() bool { return m.Stuck(time.Now().Add(time.Hour)) }
 	if stuck() {
 		t.Fatal("an idle loop is stuck")
 	}
-	n.routes.mu.Lock()
-	defer n.routes.mu.Unlock()
-	nc, err := testNet.DialContext(t.Context(), "tcp", n.Addr().String())
+	m.routes.mu.Lock()
+	defer m.routes.mu.Unlock()
+	nc, err := testNet.DialContext(t.Context(), "tcp", m.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,104 +9,102 @@ import (
 	"shoal/membership"
 )
 
-// Two members of a cluster that are both alive should have a route. Where there is none, their clients do not
-// hear each other, and nobody else can see it. So every node gossips the members that it misses a route to,
-// and everybody knows all such pairs. Usually there are none, so that costs nothing.
+// Any two live members should have a route. Without it their clients cannot reach each other, and no third
+// server would notice. So each server gossips a tag with the members to which it has no route. The tag is
+// usually empty.
 const (
 	missingTag = "mr"
-	// missingPrefix is as much of a server ID as tells the members of a cluster apart.
+	// missingPrefix is the length of the ID prefixes in the tag. It is enough to tell members apart.
 	missingPrefix = 10
-	// maxMissing bounds the tag. Who misses more has a problem that the first ones show.
+	// maxMissing limits the entries of the tag. A few are enough to show a problem.
 	maxMissing = 5
-	// missingStep is how often the members and their routes are compared at most: while a large cluster starts
-	// there is news all the time.
-	missingStep = 500 * time.Millisecond
-	// missingAfter is how long a route has to be missing before others are told; it is usually made
-	// sooner.
+	// missingInterval is the shortest time between two checks, because members change constantly while a
+	// large cluster starts.
+	missingInterval = 500 * time.Millisecond
+	// missingAfter is how long a route is missing before it enters the tag. Dialing usually takes less.
 	missingAfter = 4 * time.Second
-	// degradedAfter is how long a pair has to be without a route before people are told.
+	// degradedAfter is how long a route is missing before the pair is reported.
 	degradedAfter = 5 * time.Second
-	// lastingAfter is how old a connection has to be to count: one that the other side refuses does not last.
-	lastingAfter = time.Second
-	// lostAfter is how long a route is kept that nothing gets through, although others reach the peer. TCP
-	// would wait longer before each attempt, up to minutes, while a new route is made within seconds.
+	// stableAfter is the age from which a route counts. A route that the peer refuses ends sooner.
+	stableAfter = time.Second
+	// lostAfter is how long an unreachable route to a live member is kept. TCP backs off for up to minutes,
+	// while a new route takes seconds.
 	lostAfter = 10 * time.Second
 )
 
-// lasting returns the connections to a peer that are old enough to count.
-func (t *routes) lasting(id string, now time.Time) []*route {
-	return slices.DeleteFunc(t.to(id), func(r *route) bool { return now.Sub(r.Start) < lastingAfter })
+// stable returns the routes to a peer that are at least stableAfter old.
+func (t *routes) stable(id string, now time.Time) []*route {
+	return slices.DeleteFunc(t.to(id), func(r *route) bool { return now.Sub(r.Start) < stableAfter })
 }
 
-// Pair is two members that are alive but have no route to each other, as the first one sees it.
+// Pair is two live members without a route between them, as reported by the first.
 type Pair struct {
 	From, To     string // names
 	FromID, ToID string
 	Since        time.Time
 }
 
-// missing knows the pairs of members without a route.
+// missing tracks the pairs of members without a route.
 type missing struct {
-	// heard reports whether a server has been heard since then, and asks it if not: gossip can take half a minute to find
-	// out that somebody is dead.
-	heard func(id string, since time.Time) bool
+	// checkAlive is members.checkAlive. It is needed because gossip can take half a minute to detect a
+	// failure.
+	checkAlive func(id string, since time.Time) bool
 
-	mu     sync.Mutex           // guards the rest
-	looked time.Time            // when members and routes were compared last
-	own    map[string]time.Time // members without a route from this node, and since when
-	pairs  map[[2]string]*pairState
-	gossip string // the tag as it was set last
+	mu        sync.Mutex           // guards the rest
+	lastCheck time.Time            // the time of the last check
+	own       map[string]time.Time // since when this server has had no route, by member ID
+	pairs     map[[2]string]*pairState
+	tag       string // the current value of the tag
 }
 
 type pairState struct {
 	Pair
-	seen    bool // in this round
-	lasting bool // people are told
-	logged  bool // in the log, as the other way round is not
+	seen     bool // a tag named the pair in this round
+	degraded bool // Degraded returns the pair
+	logged   bool // only one direction of a pair is logged
 }
 
-// update compares members with routes, tells the others what this node misses, and logs pairs that
-// have been without a route for long.
-func (t *missing) update(n *Mesh, c *membership.Cluster, now time.Time) {
+// update compares members with routes, sets the tag, and logs degraded pairs.
+func (t *missing) update(m *Mesh, c *membership.Cluster, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now.Sub(t.looked) < missingStep {
+	if now.Sub(t.lastCheck) < missingInterval {
 		return
 	}
-	t.looked = now
+	t.lastCheck = now
 	all := c.Members()
 	if t.own == nil {
-		t.heard, t.own, t.pairs = n.members.heardSince, make(map[string]time.Time), make(map[[2]string]*pairState)
+		t.checkAlive, t.own, t.pairs = m.members.checkAlive, make(map[string]time.Time), make(map[[2]string]*pairState)
 	}
 	var tag []string
 	missed := make(map[string]bool)
-	told := strings.Split(t.gossip, ",")
-	for _, m := range all {
-		if m.Self || !m.IsLive() || m.Route == "" {
+	tagged := strings.Split(t.tag, ",")
+	for _, member := range all {
+		if member.Self || !member.IsLive() || member.Route == "" {
 			continue
 		}
-		lasting := n.routes.lasting(m.ID, now)
-		if slices.ContainsFunc(lasting, func(r *route) bool { return r.reach() != unreachable }) {
+		stable := m.routes.stable(member.ID, now)
+		if slices.ContainsFunc(stable, func(r *route) bool { return r.reach() != unreachable }) {
 			continue
 		}
-		// A member that only others reach is under suspicion now and then. That neither is told of nor ends
-		// what has been told: it may have died, or not.
-		since, ok := t.own[m.ID]
-		if !ok && m.Liveness == membership.Suspect {
+		// A member that only others reach is suspected from time to time. It may be dead, so suspicion
+		// neither adds it to the tag nor removes it.
+		since, ok := t.own[member.ID]
+		if !ok && member.Liveness == membership.Suspect {
 			continue
 		}
-		missed[m.ID] = true
-		c.Check(m.ID)
-		prefix := m.ID[:min(missingPrefix, len(m.ID))]
+		missed[member.ID] = true
+		c.Check(member.ID)
+		prefix := member.ID[:min(missingPrefix, len(member.ID))]
 		if !ok {
-			t.own[m.ID] = now
-		} else if now.Sub(since) > missingAfter && len(lasting) == 0 && len(tag) < maxMissing &&
-			(m.Liveness == membership.Alive || slices.Contains(told, prefix)) {
+			t.own[member.ID] = now
+		} else if now.Sub(since) > missingAfter && len(stable) == 0 && len(tag) < maxMissing &&
+			(member.Liveness == membership.Alive || slices.Contains(tagged, prefix)) {
 			tag = append(tag, prefix)
 		}
 		if ok && now.Sub(since) > lostAfter {
-			for _, r := range lasting {
-				r.giveUp()
+			for _, r := range stable {
+				r.cutIfUnreachable()
 			}
 		}
 	}
@@ -116,17 +114,17 @@ func (t *missing) update(n *Mesh, c *membership.Cluster, now time.Time) {
 		}
 	}
 	slices.Sort(tag)
-	if text := strings.Join(tag, ","); text != t.gossip {
-		if err := c.SetTag(missingTag, text); err != nil { // it has left
-			n.log.Debug("Others will not see which members this server has no route to", "error", err)
+	if text := strings.Join(tag, ","); text != t.tag {
+		if err := c.SetTag(missingTag, text); err != nil { // this server has left
+			m.log.Debug("Cannot publish the missing routes by gossip", "error", err)
 		}
-		t.gossip = text
+		t.tag = text
 	}
-	t.collect(n, all, now)
+	t.collect(m, all, now)
 }
 
-// collect gathers what all members say. The caller holds the lock.
-func (t *missing) collect(n *Mesh, all []membership.Member, now time.Time) {
+// collect updates the pairs from the tags of all members. The caller holds the lock.
+func (t *missing) collect(m *Mesh, all []membership.Member, now time.Time) {
 	for _, p := range t.pairs {
 		p.seen = false
 	}
@@ -135,48 +133,48 @@ func (t *missing) collect(n *Mesh, all []membership.Member, now time.Time) {
 			continue
 		}
 		for prefix := range strings.SplitSeq(from.Tags[missingTag], ",") {
-			i := slices.IndexFunc(all, func(m membership.Member) bool {
-				return len(prefix) > 0 && strings.HasPrefix(m.ID, prefix) && m.IsLive()
+			i := slices.IndexFunc(all, func(member membership.Member) bool {
+				return len(prefix) > 0 && strings.HasPrefix(member.ID, prefix) && member.IsLive()
 			})
 			if i < 0 {
 				continue
 			}
-			t.note(n, all, &from, &all[i], now)
+			t.record(m, all, &from, &all[i], now)
 		}
 	}
 	for key, p := range t.pairs {
 		if !p.seen {
-			if p.logged && lives(all, key[0]) && lives(all, key[1]) {
-				n.log.Info("Servers " + p.From + " and " + p.To + " reach each other again")
+			if p.logged && isLiveMember(all, key[0]) && isLiveMember(all, key[1]) {
+				m.log.Info("Servers " + p.From + " and " + p.To + " reach each other again")
 			}
 			delete(t.pairs, key)
 		}
 	}
 }
 
-// lives reports whether the member with that ID lives.
-func lives(all []membership.Member, id string) bool {
-	return slices.ContainsFunc(all, func(m membership.Member) bool { return m.ID == id && m.IsLive() })
+// isLiveMember reports whether all has a live member with that ID.
+func isLiveMember(all []membership.Member, id string) bool {
+	return slices.ContainsFunc(all, func(member membership.Member) bool { return member.ID == id && member.IsLive() })
 }
 
-// witness returns the name of a member that has a route to another one, which from has not had since then, empty if
-// there is none.
-func (t *missing) witness(n *Mesh, all []membership.Member, from, to *membership.Member, since time.Time) string {
+// witness returns the name of a third member that still has a route to the member to, or "". It requires a
+// sign of life after since.
+func (t *missing) witness(m *Mesh, all []membership.Member, from, to *membership.Member, since time.Time) string {
 	name := ""
-	for _, m := range all {
+	for _, member := range all {
 		switch {
-		case m.ID == from.ID || m.ID == to.ID || m.Liveness != membership.Alive:
-		case m.Self && n.routes.knows(to.ID) && t.heard(to.ID, since):
-			return m.Name
-		case !m.Self && !slices.Contains(strings.Split(m.Tags[missingTag], ","), to.ID[:min(missingPrefix, len(to.ID))]) && t.heard(m.ID, since):
-			name = m.Name
+		case member.ID == from.ID || member.ID == to.ID || member.Liveness != membership.Alive:
+		case member.Self && m.routes.has(to.ID) && t.checkAlive(to.ID, since):
+			return member.Name
+		case !member.Self && !slices.Contains(strings.Split(member.Tags[missingTag], ","), to.ID[:min(missingPrefix, len(to.ID))]) && t.checkAlive(member.ID, since):
+			name = member.Name
 		}
 	}
 	return name
 }
 
-// note notes that one member misses a route to another. The caller holds the lock.
-func (t *missing) note(n *Mesh, all []membership.Member, from, to *membership.Member, now time.Time) {
+// record records that one member has no route to another. The caller holds the lock.
+func (t *missing) record(m *Mesh, all []membership.Member, from, to *membership.Member, now time.Time) {
 	key := [2]string{from.ID, to.ID}
 	p := t.pairs[key]
 	if p == nil {
@@ -185,46 +183,47 @@ func (t *missing) note(n *Mesh, all []membership.Member, from, to *membership.Me
 	}
 	p.seen = true
 	if to.Self {
-		// The other side knows of no route. If this one does, it is dead.
-		for _, r := range n.routes.to(from.ID) {
-			r.probe(suspectTime)
+		// The peer has no route to this server, so any route on this side is probably dead.
+		for _, r := range m.routes.to(from.ID) {
+			r.probe(suspectTimeout)
 		}
 	}
-	if p.lasting || now.Sub(p.Since) <= degradedAfter || from.Liveness != membership.Alive || to.Liveness != membership.Alive {
+	if p.degraded || now.Sub(p.Since) <= degradedAfter || from.Liveness != membership.Alive || to.Liveness != membership.Alive {
 		return
 	}
 	though := "though both are alive"
-	if name := t.witness(n, all, from, to, p.Since); name != "" {
+	if name := t.witness(m, all, from, to, p.Since); name != "" {
 		though = "though " + name + " does"
-	} else if !t.heard(to.ID, p.Since) {
+	} else if !t.checkAlive(to.ID, p.Since) {
 		return
 	}
-	p.lasting = true
+	p.degraded = true
 	if back := t.pairs[[2]string{to.ID, from.ID}]; back != nil && back.logged {
 		return
 	}
 	p.logged = true
-	n.log.Warn("Server " + from.Name + " does not reach " + to.Name + ", " + though + ": their clients do not hear each other")
+	m.log.Warn("Server " + from.Name + " does not reach " + to.Name + ", " + though + ": their clients cannot exchange messages")
 }
 
-// from returns since when a member has had no route to another one, as it says itself and people are told, zero if it has.
-func (t *missing) from(id, to string) time.Time {
+// degradedSince returns since when the member id has had no route to the member to, or zero if the pair is
+// not degraded.
+func (t *missing) degradedSince(id, to string) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if p := t.pairs[[2]string{id, to}]; p != nil && p.lasting {
+	if p := t.pairs[[2]string{id, to}]; p != nil && p.degraded {
 		return p.Since
 	}
 	return time.Time{}
 }
 
 // Degraded returns the pairs of members that have been without a route for more than five seconds.
-func (n *Mesh) Degraded() []Pair {
-	t := &n.members.missing
+func (m *Mesh) Degraded() []Pair {
+	t := &m.members.missing
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var list []Pair
 	for _, p := range t.pairs {
-		if p.lasting {
+		if p.degraded {
 			list = append(list, p.Pair)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestDegradedPairs has a node gossip with two others, to which it gets no route since its password is another
-// one: all three tell of both pairs.
+// TestDegradedPairs adds a member with the right gossip key and the wrong password. All three servers report
+// both missing routes.
 func TestDegradedPairs(t *testing.T) {
 	t.Parallel()
 	cluster := ClusterOptions{GossipProfile: membership.Local, GossipKeys: [][]byte{make([]byte, 32)}}
@@ -20,10 +20,10 @@ func TestDegradedPairs(t *testing.T) {
 	nodes = append(nodes, startPeer(t, "n1", cluster, nil))
 	cluster.User, cluster.Password = "u", "another"
 	other := startPeer(t, "x", cluster, nil)
-	for _, n := range append(nodes, other) {
+	for _, m := range append(nodes, other) {
 		wiretest.Eventually(t, "both pairs are degraded, from either end", func() bool {
 			ends := make(map[string]bool)
-			for _, p := range n.Degraded() {
+			for _, p := range m.Degraded() {
 				ends[p.From+p.To] = true
 			}
 			return ends["n0x"] && ends["n1x"] && ends["xn0"] && ends["xn1"] && len(ends) == 4
@@ -38,54 +38,54 @@ func TestDegradedPairs(t *testing.T) {
 	wiretest.Eventually(t, "no pair is degraded", func() bool { return len(nodes[0].Degraded())+len(nodes[1].Degraded()) == 0 })
 }
 
-// TestTheDeadAreNoWitnesses has a node lose its routes to all others, which gossip goes on to take for alive for a while.
-func TestTheDeadAreNoWitnesses(t *testing.T) {
+// TestDeadMembersAreNotWitnesses checks that a pair is logged only after a witness shows a sign of life.
+func TestDeadMembersAreNotWitnesses(t *testing.T) {
 	t.Parallel()
 	var log wiretest.Log
-	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	m := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	id := func(name string) string { return strings.Repeat(name, missingPrefix) }
 	all := []membership.Member{
 		{ID: id("a"), Name: "a", Self: true, Tags: map[string]string{missingTag: id("b")}}, {ID: id("b"), Name: "b"}, {ID: id("c"), Name: "c"},
 	}
 	heard := ""
-	known := missing{pairs: make(map[[2]string]*pairState), heard: func(who string, _ time.Time) bool { return who == heard }}
+	known := missing{pairs: make(map[[2]string]*pairState), checkAlive: func(who string, _ time.Time) bool { return who == heard }}
 	began := time.Now()
 	for i, step := range []struct{ heard, want string }{
 		{"", ""}, {"", ""}, {"", ""}, {id("c"), "Server a does not reach b, though c does"},
 	} {
 		heard = step.heard
 		before := len(log.String())
-		known.collect(n, all, began.Add(time.Duration(i)*degradedAfter))
+		known.collect(m, all, began.Add(time.Duration(i)*degradedAfter))
 		if got := log.String()[before:]; !strings.Contains(got, step.want) || (got == "") != (step.want == "") {
 			t.Errorf("step %d: %q, want %q", i, got, step.want)
 		}
 	}
 }
 
-// TestSignsOfLife has a node ask others about a member, and the member itself.
+// TestSignsOfLife checks a member through its peers, its route and gossip.
 func TestSignsOfLife(t *testing.T) {
 	t.Parallel()
 	nodes := startMembers(t, 3)
 	waitForMembers(t, nodes)
-	n, other := nodes[0], nodes[1]
-	wiretest.Eventually(t, "somebody has a route to it", func() bool { return n.isReached(t.Context(), other.id) })
-	if n.isReached(t.Context(), "nobody") {
-		t.Error("somebody has a route to nobody")
+	m, other := nodes[0], nodes[1]
+	wiretest.Eventually(t, "a peer has a route to it", func() bool { return m.isReachedByPeers(t.Context(), other.id) })
+	if m.isReachedByPeers(t.Context(), "nobody") {
+		t.Error("a peer reports a route to an unknown server")
 	}
 	began := time.Now()
-	wiretest.Eventually(t, "it is heard", func() bool { return n.members.heardSince(other.id, began) })
+	wiretest.Eventually(t, "it is heard", func() bool { return m.members.checkAlive(other.id, began) })
 	wiretest.Eventually(t, "it answers gossip", func() bool {
-		n.members.lost(other.id)
-		return !n.members.cluster.Load().LastResponse(other.id).IsZero()
+		m.members.checkMember(other.id)
+		return !m.members.cluster.Load().LastResponse(other.id).IsZero()
 	})
 }
 
-// TestBrokenPathInTheLog has two members without a route to each other, which a third one has. That is one line, and
-// another one when they have a route again, but not when one of them dies.
+// TestBrokenPathInTheLog expects one line when two members lose their route and one when it returns, but none
+// when a member dies.
 func TestBrokenPathInTheLog(t *testing.T) {
 	t.Parallel()
 	var log wiretest.Log
-	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	m := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	member := func(name string, liveness membership.Liveness, misses string) membership.Member {
 		return membership.Member{ID: strings.Repeat(name, missingPrefix), Name: name, Liveness: liveness,
 			Tags: map[string]string{missingTag: strings.Repeat(misses, missingPrefix)}}
@@ -97,37 +97,37 @@ func TestBrokenPathInTheLog(t *testing.T) {
 		{membership.Alive, "Servers a and b reach each other again"},
 		{membership.Failed, ""},
 	} {
-		began, known := time.Now(), missing{heard: func(string, time.Time) bool { return true }, pairs: make(map[[2]string]*pairState)}
+		began, known := time.Now(), missing{checkAlive: func(string, time.Time) bool { return true }, pairs: make(map[[2]string]*pairState)}
 		broken := []membership.Member{member("a", membership.Alive, "b"), member("b", membership.Alive, "a"), member("c", membership.Alive, "")}
 		before := len(log.String())
 		for i := range 5 {
-			known.collect(n, broken, began.Add(time.Duration(i)*degradedAfter))
+			known.collect(m, broken, began.Add(time.Duration(i)*degradedAfter))
 		}
 		if got := log.String()[before:]; strings.Count(got, "\n") != 1 || !strings.Contains(got, "Server a does not reach b, though c does: ") {
 			t.Errorf("the path is broken: %q", got)
 		}
 		before = len(log.String())
-		known.collect(n, []membership.Member{member("a", membership.Alive, ""), member("b", tt.b, ""), broken[2]}, began.Add(time.Hour))
+		known.collect(m, []membership.Member{member("a", membership.Alive, ""), member("b", tt.b, ""), broken[2]}, began.Add(time.Hour))
 		if got := log.String()[before:]; !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("b is %v: %q, want %q", tt.b, got, tt.want)
 		}
 	}
 }
 
-// TestOneSidedRoute has a member say that it has no route to a node, which has not found out yet that its own one is dead.
+// TestOneSidedRoute checks that a route counts as silent if the peer reports it missing.
 func TestOneSidedRoute(t *testing.T) {
 	t.Parallel()
-	n := startLone(t)
-	joinRoute(t, n, "X")
-	if r := n.Routes(false)[0]; !r.Silent.IsZero() {
+	m := startLone(t)
+	joinRoute(t, m, "X")
+	if r := m.Routes(false)[0]; !r.Silent.IsZero() {
 		t.Fatalf("at first it is silent since %v", r.Silent)
 	}
 	since := time.Now()
-	known := &n.members.missing
+	known := &m.members.missing
 	known.mu.Lock()
-	known.pairs = map[[2]string]*pairState{{"X", n.id}: {Pair: Pair{Since: since}, lasting: true}}
+	known.pairs = map[[2]string]*pairState{{"X", m.id}: {Pair: Pair{Since: since}, degraded: true}}
 	known.mu.Unlock()
-	if r := n.Routes(false)[0]; !r.Silent.Equal(since) {
+	if r := m.Routes(false)[0]; !r.Silent.Equal(since) {
 		t.Errorf("it is silent since %v, want %v", r.Silent, since)
 	}
 }

@@ -2,12 +2,12 @@ package mesh
 
 import "shoal/wire"
 
-// nameIn returns what people call the server that has sent an INFO to a peer. A nats-server whose name is its ID is called by
-// its address for clients, or, if it does not tell that, by the beginning of the ID, which stands for it in all commands.
-func nameIn(info *wire.ServerInfo) string {
+// displayName returns the name of a server for logs and commands. An unnamed nats-server is shown by its
+// client address, or else by a prefix of its ID, which all commands accept.
+func displayName(info *wire.ServerInfo) string {
 	const enough = 8
 	switch {
-	case info.Name != info.ID || tellsName(info):
+	case info.Name != info.ID || hasGeneratedName(info):
 		return ownName(info)
 	case len(info.ConnectURLs) > 0:
 		return info.ConnectURLs[0]
@@ -15,13 +15,16 @@ func nameIn(info *wire.ServerInfo) string {
 	return info.ID[:min(len(info.ID), enough)]
 }
 
-// ownName returns what a server calls itself in what it tells tools.
+// ownName returns the name that a server reports to tools.
 func ownName(info *wire.ServerInfo) string {
-	if tellsName(info) {
+	if hasGeneratedName(info) {
 		return info.Shoal.Name
 	}
 	return info.Name
 }
 
-// tellsName reports whether a server has no configured name, and says what people call it.
-func tellsName(info *wire.ServerInfo) bool { return info.Shoal != nil && info.Shoal.Name != "" }
+// hasGeneratedName reports whether a server sends a display name because it has no configured name.
+func hasGeneratedName(info *wire.ServerInfo) bool { return info.Shoal != nil && info.Shoal.Name != "" }
+
+// isShoal reports whether the server that sent an INFO is a shoal node.
+func isShoal(info *wire.ServerInfo) bool { return info.Shoal != nil && info.Shoal.Proto > 0 }

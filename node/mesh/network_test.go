@@ -43,17 +43,17 @@ func TestFiveInMemory(t *testing.T) {
 					waitForMembers(t, nodes)
 				}
 				subs := subscribeEverywhere(t, nodes)
-				wantEverybodyReached(t, nodes, subs)
+				wantFullDelivery(t, nodes, subs)
 
 				network.Break("10.0.0.5")
 				waitForMesh(t, nodes[:4])
 				waitForMesh(t, nodes[4:])
-				wantEverybodyReached(t, nodes[:4], subs[:4])
+				wantFullDelivery(t, nodes[:4], subs[:4])
 				subs[4].Sync() // it received nothing
 
 				network.Heal("10.0.0.5")
 				waitForMesh(t, nodes)
-				wantEverybodyReached(t, nodes, subs)
+				wantFullDelivery(t, nodes, subs)
 			})
 		})
 	}

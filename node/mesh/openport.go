@@ -5,24 +5,24 @@ import (
 	"net"
 )
 
-// openPort says in one sentence what others can do at the cluster port at addr, empty if only this machine reaches it or a
-// secret keeps them out.
-func (n *Mesh) openPort(addr *net.TCPAddr) string {
-	o, m := &n.options().Cluster, &n.members
+// openPortWarning returns a warning about an unprotected cluster port, or "" if the port is on loopback or
+// has a secret.
+func (m *Mesh) openPortWarning(addr *net.TCPAddr) string {
+	o, g := &m.options().Cluster, &m.members
 	switch {
 	case addr.IP.IsLoopback():
 		return ""
-	case !o.wantsPassword() && o.TLS == nil:
-		text := fmt.Sprintf("Whoever reaches port %d can join the cluster, since it has no password: use --cluster_pass_file", addr.Port)
-		if m.local {
+	case !o.requiresPassword() && o.TLS == nil:
+		text := fmt.Sprintf("Anyone who reaches port %d can join the cluster, since it has no password: use --cluster_pass_file", addr.Port)
+		if g.local {
 			text += ". Until then gossip stays on this machine, and servers on others are found by routes alone"
 		}
 		return text
-	case m.local:
+	case g.local:
 		return "Gossip stays on this machine, since the cluster has neither a password nor a gossip key: servers on other " +
 			"machines are found by routes alone. See --cluster_pass_file, --gossip_key or --insecure_gossip"
-	case o.InsecureGossip && !o.NoGossip && !m.sealed:
-		return "Gossip is not encrypted, as --insecure_gossip wants it: whoever reaches the cluster port can read and forge it"
+	case o.InsecureGossip && !o.NoGossip && !g.encrypted:
+		return "Gossip is not encrypted, because of --insecure_gossip: anyone who reaches the cluster port can read and forge it"
 	}
 	return ""
 }

@@ -41,9 +41,9 @@ type Options struct {
 // complete sets the defaults, and returns an error that names the first invalid field.
 func (o *Options) complete() error {
 	o.Cluster = o.Cluster.WithDefaults(DefaultRoutePing)
-	o.MaxUnauthenticated = min(cmp.Or(o.MaxUnauthenticated, maxStrangers), maxStrangers)
-	o.FirstPing = cmp.Or(o.FirstPing, firstRoutePing)
-	o.IdlePing = cmp.Or(o.IdlePing, quietRoute)
+	o.MaxUnauthenticated = min(cmp.Or(o.MaxUnauthenticated, maxUnauthenticated), maxUnauthenticated)
+	o.FirstPing = cmp.Or(o.FirstPing, defaultFirstPing)
+	o.IdlePing = cmp.Or(o.IdlePing, defaultIdlePing)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Network == nil {
 		o.Network = new(sockets)
@@ -73,3 +73,6 @@ func (o *Options) complete() error {
 	}
 	return errors.New("mesh: invalid options: " + problem)
 }
+
+// maxUnauthenticated limits the accepted connections that have not authenticated yet.
+const maxUnauthenticated = 512

@@ -8,66 +8,66 @@ import (
 	"shoal/membership"
 )
 
-// peerLog logs what becomes of the other servers, by name: which one does not answer, has failed, has left or is back.
-// It compares what was logged with what is, so that each event is one line, and none can be missed.
+// peerLog logs when a peer connects, falls silent, fails, leaves or returns. It compares the current state
+// with the logged one, so each change is logged exactly once.
 type peerLog struct {
-	mesh    *Mesh
-	changed chan struct{} // capacity 1: there may be something new
-	looked  time.Time     // when look was called last; belongs to run
+	mesh      *Mesh
+	changed   chan struct{} // wakes run; capacity 1
+	lastCheck time.Time     // the time of the last check; belongs to run
 
 	mu    sync.Mutex            // guards known
-	known map[string]*knownPeer // servers that there is or was a route to, by ID
+	known map[string]*knownPeer // current and former peers, by ID
 }
 
-// knownPeer is a server as the log has it.
+// knownPeer is the logged state of a peer.
 type knownPeer struct {
 	name, addr string
-	foreign    bool // it is no shoal node, so it may stop without saying so
-	told       peerState
-	lost       time.Time // since when it has no route, or does not answer; zero if it does
-	leaves     bool      // it has said that it goes; it does not come back under this ID
+	foreign    bool // it is not a shoal node, so it may stop without a goodbye
+	logged     peerState
+	lost       time.Time // since when it is disconnected or silent, or zero
+	leaving    bool      // it has said goodbye, and its ID will not return
 }
 
-// peerState is how a server is, the worst last.
+// peerState is the health of a peer. Higher values are worse.
 type peerState int
 
 const (
-	peerAnswers peerState = iota
+	peerHealthy peerState = iota
 	peerSilent
 	peerFailed
 	peerLeft
 )
 
 const (
-	// peerTick is how often the peers are looked at although nothing is said to have changed.
-	peerTick = time.Second
-	// peerPause is how long run waits for more when something has changed: what happens to many servers at once is
-	// one line.
-	peerPause = 200 * time.Millisecond
-	// silentAfter is how long a server that is doubted may be silent before that is logged.
+	// peerInterval is how often the peers are checked if no change is signaled.
+	peerInterval = time.Second
+	// peerBatchDelay is how long run waits after a change, so that simultaneous events share a line.
+	peerBatchDelay = 200 * time.Millisecond
+	// silentAfter is how long a suspected peer may be silent before that is logged.
 	silentAfter = time.Second
-	// goneAfter is how long there is no route to a server that does not gossip before it counts as failed.
+	// goneAfter is how long a peer without gossip is disconnected before it counts as failed.
 	goneAfter = 5 * time.Second
-	// failedAfter is how long a server may be gone before it is logged that it has failed: what starts a service again
-	// needs a second, and that is one line.
+	// failedAfter delays the line about a failed member. A service manager restarts it within a second, which
+	// then takes only one line.
 	failedAfter = 2 * time.Second
-	// peerMemory is how long a server is remembered that has failed or left.
-	peerMemory = 24 * time.Hour
-	// stoodStill is how late a look has to be for the node to have been stopped meanwhile, rather than busy.
-	stoodStill = 5 * time.Second
+	// peerExpiry is how long a failed or departed peer is remembered.
+	peerExpiry = 24 * time.Hour
+	// suspendedAfter is the gap between two checks from which the process counts as suspended rather than
+	// busy.
+	suspendedAfter = 5 * time.Second
 )
 
-func (l *peerLog) init(n *Mesh) {
-	l.mesh, l.changed, l.known = n, make(chan struct{}, 1), make(map[string]*knownPeer)
+func (l *peerLog) init(m *Mesh) {
+	l.mesh, l.changed, l.known = m, make(chan struct{}, 1), make(map[string]*knownPeer)
 }
 
 // run logs until ctx ends.
 func (l *peerLog) run(ctx context.Context) {
-	tick := time.NewTicker(peerTick)
+	tick := time.NewTicker(peerInterval)
 	defer tick.Stop()
 	for {
 		now := time.Now()
-		l.look(now)
+		l.check(now)
 		l.mesh.members.alone.update(l.mesh, now)
 		l.mesh.members.alone.checkSeeds(l.mesh, now)
 		select {
@@ -78,13 +78,13 @@ func (l *peerLog) run(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(peerPause):
+			case <-time.After(peerBatchDelay):
 			}
 		}
 	}
 }
 
-// wake has run look again. It never blocks.
+// wake triggers a check. It never blocks.
 func (l *peerLog) wake() {
 	select {
 	case l.changed <- struct{}{}:
@@ -92,14 +92,14 @@ func (l *peerLog) wake() {
 	}
 }
 
-// disconnected notes that the last connection to a peer has ended. Those that are lost together have one time, so that
-// they also share a line.
-func (l *peerLog) disconnected(id string, now time.Time) {
+// markDisconnected records that the last route to a peer has ended. Peers that are lost together get the same
+// time, so that they share a line.
+func (l *peerLog) markDisconnected(id string, now time.Time) {
 	l.mu.Lock()
 	if p := l.known[id]; p != nil && p.lost.IsZero() {
 		p.lost = now
 		for _, other := range l.known {
-			if now.Sub(other.lost) < peerPause {
+			if now.Sub(other.lost) < peerBatchDelay {
 				p.lost = earlier(p.lost, other.lost)
 			}
 		}
@@ -108,16 +108,16 @@ func (l *peerLog) disconnected(id string, now time.Time) {
 	l.wake()
 }
 
-// leaves notes that a peer has said that it goes.
-func (l *peerLog) leaves(id string) {
+// markLeaving records a peer's goodbye.
+func (l *peerLog) markLeaving(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p := l.known[id]; p != nil {
-		p.leaves = true
+		p.leaving = true
 	}
 }
 
-// nameOf returns the name of a server that there is or was a route to, empty if there was none.
+// nameOf returns the name of a current or former peer, or "".
 func (l *peerLog) nameOf(id string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,64 +127,64 @@ func (l *peerLog) nameOf(id string) string {
 	return ""
 }
 
-// allLeft reports whether all servers that there was a route to have said goodbye, and there was one.
+// allLeft reports whether there were peers and all have said goodbye.
 func (l *peerLog) allLeft() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range l.known {
-		if p.told != peerLeft {
+		if p.logged != peerLeft {
 			return false
 		}
 	}
 	return len(l.known) > 0
 }
 
-// silentSince returns since when a server does not answer that there is a route to, as the log has it, zero if it does.
+// silentSince returns since when a peer is silent according to the log, or zero.
 func (l *peerLog) silentSince(id string) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if p := l.known[id]; p != nil && p.told != peerAnswers {
+	if p := l.known[id]; p != nil && p.logged != peerHealthy {
 		return p.lost
 	}
 	return time.Time{}
 }
 
-// look compares the servers with what was logged of them, and logs what is new.
-func (l *peerLog) look(now time.Time) {
-	n := l.mesh
-	if late := now.Sub(l.looked); !l.looked.IsZero() && late > stoodStill {
-		n.log.Warn("This server stood still for " + roughly(late) + ", others may have taken it for failed")
+// check logs the changes since the last call, and pings idle peers that do not gossip.
+func (l *peerLog) check(now time.Time) {
+	m := l.mesh
+	if late := now.Sub(l.lastCheck); !l.lastCheck.IsZero() && late > suspendedAfter {
+		m.log.Warn("This server stood still for " + formatDuration(late) + ", peers may have marked it as failed")
 	}
-	l.looked = now
+	l.lastCheck = now
 	members := make(map[string]*membership.Member)
-	for _, m := range n.members.list() {
-		members[m.ID] = &m
+	for _, member := range m.members.list() {
+		members[member.ID] = &member
 	}
 	routes := make(map[string]*route)
-	for _, r := range n.routes.list() {
+	for _, r := range m.routes.perPeer() {
 		routes[r.peer().ID] = r
 	}
-	news := l.compare(routes, members, now)
-	news.log(n.log)
+	events := l.compare(routes, members, now)
+	events.log(m.log)
 	for id, r := range routes {
 		if members[id] == nil {
-			r.pingQuiet(now)
+			r.pingIfIdle(now)
 		}
 	}
 }
 
-// compare returns what is new, and notes that it was told.
-func (l *peerLog) compare(routes map[string]*route, members map[string]*membership.Member, now time.Time) *peerNews {
+// compare returns the changes and marks them as logged.
+func (l *peerLog) compare(routes map[string]*route, members map[string]*membership.Member, now time.Time) *peerEvents {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	news := new(peerNews)
+	events := new(peerEvents)
 	for id, r := range routes {
 		if l.known[id] == nil {
 			p := &knownPeer{name: r.State().Peer.Label, addr: r.hostport(), foreign: !isShoal(r.peer())}
-			if old := l.replace(p, tellsName(r.peer())); old == nil {
-				news.connected(p)
+			if old := l.replace(p, hasGeneratedName(r.peer())); old == nil {
+				events.connected(p)
 			} else {
-				news.startedAgain(old, now.Sub(old.lost))
+				events.restarted(old, now.Sub(old.lost))
 			}
 			l.known[id] = p
 		}
@@ -192,27 +192,27 @@ func (l *peerLog) compare(routes map[string]*route, members map[string]*membersh
 	for id, p := range l.known {
 		since := p.lost
 		var state peerState
-		state, p.lost = p.judge(routes[id], members[id], now)
-		if state != peerAnswers {
+		state, p.lost = p.assess(routes[id], members[id], now)
+		if state != peerHealthy {
 			since = p.lost
 		}
-		if state != p.told {
-			news.changed(p, state, now.Sub(since))
-			p.told = state
+		if state != p.logged {
+			events.changed(p, state, now.Sub(since))
+			p.logged = state
 		}
-		if !p.lost.IsZero() && now.Sub(p.lost) > peerMemory {
+		if !p.lost.IsZero() && now.Sub(p.lost) > peerExpiry {
 			delete(l.known, id)
 		}
 	}
-	return news
+	return events
 }
 
-// replace forgets the server that p was before it was started again, to which there is no route any more. It returns what
-// was known of it, or nil if there is no such server. It has the same name, and the same address if nobody has given it that
-// name, as others may have it too. The caller holds the lock.
-func (l *peerLog) replace(p *knownPeer, nameless bool) (last *knownPeer) {
+// replace deletes and returns the disconnected predecessor of a restarted server, or nil. The predecessor has
+// the same name. A generated name may not be unique, so then the address must match too. The caller holds the
+// lock.
+func (l *peerLog) replace(p *knownPeer, generatedName bool) (last *knownPeer) {
 	for id, old := range l.known {
-		if old.name == p.name && (!nameless || old.addr == p.addr) && !old.lost.IsZero() {
+		if old.name == p.name && (!generatedName || old.addr == p.addr) && !old.lost.IsZero() {
 			delete(l.known, id)
 			if last == nil || old.lost.After(last.lost) {
 				last = old
@@ -222,50 +222,49 @@ func (l *peerLog) replace(p *knownPeer, nameless bool) (last *knownPeer) {
 	return last
 }
 
-// judge returns how a server is, and since when it has not answered, given a route to it and what gossip says of it:
-// nil is none.
-func (p *knownPeer) judge(r *route, m *membership.Member, now time.Time) (state peerState, lost time.Time) {
+// assess returns the state of a peer, and since when it is silent. The route and the member may be nil.
+func (p *knownPeer) assess(r *route, member *membership.Member, now time.Time) (state peerState, lost time.Time) {
 	if r != nil {
-		lost = r.silentSince(p.lost, m)
+		lost = r.silentSince(p.lost, member)
 		switch {
 		case lost.IsZero():
-			return peerAnswers, lost
+			return peerHealthy, lost
 		case now.Sub(lost) > silentAfter:
-			return max(p.told, peerSilent), lost
+			return max(p.logged, peerSilent), lost
 		}
-		return p.told, lost
+		return p.logged, lost
 	}
 	lost = p.lost
 	if lost.IsZero() {
-		lost = now // disconnected is about to say so
+		lost = now // markDisconnected is about to be called
 	}
 	switch {
-	case p.told == peerLeft, p.leaves, m != nil && m.Liveness == membership.Left:
+	case p.logged == peerLeft, p.leaving, member != nil && member.Liveness == membership.Left:
 		return peerLeft, lost
-	case m == nil && now.Sub(lost) > goneAfter, m != nil && m.Liveness == membership.Failed && now.Sub(lost) >= failedAfter:
+	case member == nil && now.Sub(lost) > goneAfter, member != nil && member.Liveness == membership.Failed && now.Sub(lost) >= failedAfter:
 		return peerFailed, lost
-	case m != nil && m.Liveness == membership.Suspect && now.Sub(m.Since) > silentAfter:
-		return max(p.told, peerSilent), lost
+	case member != nil && member.Liveness == membership.Suspect && now.Sub(member.Since) > silentAfter:
+		return max(p.logged, peerSilent), lost
 	}
-	return p.told, lost // one that lives without a route is told of by missing
+	return p.logged, lost // missing.go reports a live member without a route
 }
 
-// silentSince returns since when nothing has come over a route although something should have: a PING was not answered,
-// or gossip suspects the peer. It is zero if all is well; before is what it was at the last look.
-func (r *route) silentSince(before time.Time, m *membership.Member) time.Time {
-	var doubted time.Time
+// silentSince returns since when the peer has sent nothing although a ping is unanswered or gossip suspects
+// it. It returns zero for a healthy route. before is the previous result.
+func (r *route) silentSince(before time.Time, member *membership.Member) time.Time {
+	var suspected time.Time
 	if s := r.State(); s.AwaitsPong {
-		doubted = s.LastPing
+		suspected = s.LastPing
 	}
-	if m != nil && m.Liveness != membership.Alive {
-		doubted = earlier(doubted, m.Since)
+	if member != nil && member.Liveness != membership.Alive {
+		suspected = earlier(suspected, member.Since)
 	}
-	heard := time.Unix(0, r.State().LastInput) // parts of a large message count as well
+	lastInput := time.Unix(0, r.State().LastInput) // parts of a large message count as well
 	switch {
-	case doubted.IsZero() || !heard.Before(doubted):
+	case suspected.IsZero() || !lastInput.Before(suspected):
 		return time.Time{}
-	case before.After(heard):
-		return earlier(before, doubted)
+	case before.After(lastInput):
+		return earlier(before, suspected)
 	}
-	return doubted
+	return suspected
 }

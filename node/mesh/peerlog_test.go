@@ -12,12 +12,12 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestPeerLog follows one server through an incident, as gossip and its route tell of it.
+// TestPeerLog checks the log lines for a sequence of route and gossip states.
 func TestPeerLog(t *testing.T) {
 	t.Parallel()
-	n := startLone(t)
-	p := joinRoute(t, n, "X")
-	r := n.routes.registered()[0]
+	m := startLone(t)
+	p := joinRoute(t, m, "X")
+	r := m.routes.registered()[0]
 	there, gone := map[string]*route{r.peer().ID: r}, map[string]*route{}
 	began := time.Now()
 	member := func(l membership.Liveness, since time.Duration) map[string]*membership.Member {
@@ -26,7 +26,7 @@ func TestPeerLog(t *testing.T) {
 	name, at := r.State().Peer.Label, r.hostport()
 	input := transport.Sender{From: &r.Conn}
 	var l peerLog
-	l.init(n)
+	l.init(m)
 	for _, step := range []struct {
 		name    string
 		after   time.Duration
@@ -64,7 +64,7 @@ func TestPeerLog(t *testing.T) {
 	r.Ping(time.Now())
 	p.Want("PING\r\n")
 	if r.silentSince(time.Time{}, nil).IsZero() {
-		t.Error("a PING is open, and nobody doubts the route")
+		t.Error("a route with an unanswered PING is not silent")
 	}
 	p.Send("PONG\r\n")
 	p.Sync()
@@ -73,27 +73,27 @@ func TestPeerLog(t *testing.T) {
 	}
 }
 
-// TestStartedAgain has a server end in several ways, and another process take its place.
-func TestStartedAgain(t *testing.T) {
+// TestPeerRestart checks the log line for a restart after each kind of exit.
+func TestPeerRestart(t *testing.T) {
 	t.Parallel()
-	n := startLone(t)
-	joinRoute(t, n, "X")
-	r := n.routes.registered()[0]
+	m := startLone(t)
+	joinRoute(t, m, "X")
+	r := m.routes.registered()[0]
 	name := r.State().Peer.Label
 	began := time.Now()
 	for _, tt := range []struct {
 		old  knownPeer
 		want string
 	}{
-		{knownPeer{leaves: true}, "INFO Server " + name + " was restarted, after 0.7 s"},
-		{knownPeer{told: peerLeft}, "INFO Server " + name + " was restarted, after 0.7 s"},
+		{knownPeer{leaving: true}, "INFO Server " + name + " was restarted, after 0.7 s"},
+		{knownPeer{logged: peerLeft}, "INFO Server " + name + " was restarted, after 0.7 s"},
 		{knownPeer{}, "WARN Server " + name + " has crashed and was started again, after 0.7 s"},
-		{knownPeer{told: peerSilent}, "WARN Server " + name + " has crashed and was started again, after 0.7 s"},
-		{knownPeer{told: peerFailed}, "INFO Server " + name + " is back after 0.7 s"},
+		{knownPeer{logged: peerSilent}, "WARN Server " + name + " has crashed and was started again, after 0.7 s"},
+		{knownPeer{logged: peerFailed}, "INFO Server " + name + " is back after 0.7 s"},
 		{knownPeer{foreign: true}, "INFO Server " + name + " is back after 0.7 s"},
 	} {
 		var l peerLog
-		l.init(n)
+		l.init(m)
 		tt.old.name, tt.old.lost = name, began
 		l.known["old"] = &tt.old
 		news := *l.compare(map[string]*route{r.peer().ID: r}, nil, began.Add(700*time.Millisecond))
@@ -103,11 +103,11 @@ func TestStartedAgain(t *testing.T) {
 	}
 }
 
-// TestManyPeersShareALine has the same happen to a few servers and to many.
+// TestManyPeersShareALine logs the same event for a few peers and for many.
 func TestManyPeersShareALine(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ servers, lines int }{{maxPeerLines, maxPeerLines}, {50, 1}} {
-		var news peerNews
+		var news peerEvents
 		for i := range tt.servers {
 			news.changed(&knownPeer{name: fmt.Sprintf("n%02d", i)}, peerLeft, time.Second)
 		}
@@ -120,7 +120,8 @@ func TestManyPeersShareALine(t *testing.T) {
 	}
 }
 
-// TestPeersThatFailTogether has four servers die within a moment: they share a line, however late each is found dead.
+// TestPeersThatFailTogether checks that simultaneous failures are logged together, even if gossip detects
+// them at different times.
 func TestPeersThatFailTogether(t *testing.T) {
 	t.Parallel()
 	var l peerLog
@@ -129,7 +130,7 @@ func TestPeersThatFailTogether(t *testing.T) {
 	members := make(map[string]*membership.Member)
 	for i, id := range []string{"a", "b", "c", "d"} {
 		l.known[id] = &knownPeer{name: id}
-		l.disconnected(id, began.Add(time.Duration(i)*time.Millisecond))
+		l.markDisconnected(id, began.Add(time.Duration(i)*time.Millisecond))
 		members[id] = &membership.Member{ID: id, Liveness: membership.Failed, Since: began.Add(time.Duration(i) * 300 * time.Millisecond)}
 	}
 	for _, step := range []struct {
@@ -142,21 +143,21 @@ func TestPeersThatFailTogether(t *testing.T) {
 	}
 }
 
-// TestTakenForGone has a peer close a route because this server has not answered.
-func TestTakenForGone(t *testing.T) {
+// TestPeerReportsStale checks the log when a peer closes the route because this server did not respond.
+func TestPeerReportsStale(t *testing.T) {
 	t.Parallel()
 	var log wiretest.Log
-	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
+	m := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Cluster: ClusterOptions{Host: "127.0.0.1", Port: transport.RandomPort, NoGossip: true, Name: "C"}})
-	joinRoute(t, n, "X").Send("-ERR 'Stale Connection'\r\n")
+	joinRoute(t, m, "X").Send("-ERR 'Stale Connection'\r\n")
 	wiretest.Eventually(t, "the log says whose fault it is", func() bool {
 		return strings.Contains(log.String(), `Stale Connection" error="this server has not answered the peer in time"`)
 	})
 }
 
-// TestAnotherServerOfThatNameIsNotBack has a server connect that has the name of one that is gone. They are the same if somebody
-// has given them the name, or if their addresses are the same as well.
-func TestAnotherServerOfThatNameIsNotBack(t *testing.T) {
+// TestPredecessorMatch checks that a new server replaces a lost one only if the name is configured or the
+// address also matches.
+func TestPredecessorMatch(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		addr           string

@@ -6,11 +6,12 @@ import (
 	"net/url"
 	"testing"
 
+	"shoal/membership"
 	"shoal/node/transport"
 	"shoal/wire/wiretest"
 )
 
-// startMesh runs nodes that know only the first one of them, and waits until they are a full mesh.
+// startMesh starts servers with a route to the first, and waits for the full mesh.
 func startMesh(t testing.TB, n int, tune ...func(*Mesh)) []*Mesh {
 	t.Helper()
 	var nodes []*Mesh
@@ -21,7 +22,7 @@ func startMesh(t testing.TB, n int, tune ...func(*Mesh)) []*Mesh {
 	return nodes
 }
 
-// startPeer runs a node that is configured with the others as routes.
+// startPeer starts a server with routes to the others.
 func startPeer(t testing.TB, name string, cluster ClusterOptions, others []*Mesh, tune ...func(*Mesh)) *Mesh {
 	t.Helper()
 	cluster.Host, cluster.Port = "127.0.0.1", transport.RandomPort
@@ -32,16 +33,16 @@ func startPeer(t testing.TB, name string, cluster ClusterOptions, others []*Mesh
 	return startNode(t, Options{ServerName: name, Cluster: cluster}, tune...)
 }
 
-func routeURL(n *Mesh) *url.URL {
-	return &url.URL{Scheme: "nats", Host: n.Addr().String()}
+func routeURL(m *Mesh) *url.URL {
+	return &url.URL{Scheme: "nats", Host: m.Addr().String()}
 }
 
-// waitForMesh waits until every node has a synchronised route to every other.
+// waitForMesh waits until every node has a synchronized route to every other.
 func waitForMesh(t testing.TB, nodes []*Mesh) {
 	t.Helper()
-	for _, n := range nodes {
-		wiretest.Eventually(t, fmt.Sprintf("%s has %d routes", n.host.Name(), len(nodes)-1), func() bool {
-			routes := n.Routes(false)
+	for _, m := range nodes {
+		wiretest.Eventually(t, fmt.Sprintf("%s has %d routes", m.host.Name(), len(nodes)-1), func() bool {
+			routes := m.Routes(false)
 			for _, r := range routes {
 				if !r.Synchronized {
 					return false
@@ -52,12 +53,12 @@ func waitForMesh(t testing.TB, nodes []*Mesh) {
 	}
 }
 
-// waitForInterest waits until a node knows of that many subscriptions of its peers.
-func waitForInterest(t testing.TB, n *Mesh, subscriptions int) {
+// waitForInterest waits until the peers of a server have that many subscriptions in total.
+func waitForInterest(t testing.TB, m *Mesh, subscriptions int) {
 	t.Helper()
-	wiretest.Eventually(t, fmt.Sprintf("%s knows %d subscriptions", n.host.Name(), subscriptions), func() bool {
+	wiretest.Eventually(t, fmt.Sprintf("%s knows %d subscriptions", m.host.Name(), subscriptions), func() bool {
 		sum := 0
-		for _, r := range n.Routes(false) {
+		for _, r := range m.Routes(false) {
 			sum += r.Subscriptions
 		}
 		return sum == subscriptions
@@ -67,23 +68,23 @@ func waitForInterest(t testing.TB, n *Mesh, subscriptions int) {
 // subscribeEverywhere returns a subscriber to "all" on every node.
 func subscribeEverywhere(t testing.TB, nodes []*Mesh) (subs []*wiretest.Conn) {
 	t.Helper()
-	for _, n := range nodes {
-		s := dial(t, n, wiretest.ConnectQuiet+"SUB all 1\r\n")
+	for _, m := range nodes {
+		s := dial(t, m, wiretest.ConnectQuiet+"SUB all 1\r\n")
 		s.Sync()
 		subs = append(subs, s)
 	}
 	return subs
 }
 
-// wantEverybodyReached publishes on every node, once all know of those subscribers, and wants each to
-// get each message.
-func wantEverybodyReached(t testing.TB, nodes []*Mesh, subs []*wiretest.Conn) {
+// wantFullDelivery waits for the interest of subs, publishes on every server, and checks that each subscriber
+// gets each message.
+func wantFullDelivery(t testing.TB, nodes []*Mesh, subs []*wiretest.Conn) {
 	t.Helper()
-	for _, n := range nodes {
-		waitForInterest(t, n, len(nodes)-1)
+	for _, m := range nodes {
+		waitForInterest(t, m, len(nodes)-1)
 	}
-	for _, n := range nodes {
-		p := dial(t, n, wiretest.ConnectQuiet+"PUB all 2\r\nhi\r\n")
+	for _, m := range nodes {
+		p := dial(t, m, wiretest.ConnectQuiet+"PUB all 2\r\nhi\r\n")
 		p.Sync()
 		for _, s := range subs {
 			s.Want(wiretest.Msg("all", "1", "hi"))
@@ -91,8 +92,8 @@ func wantEverybodyReached(t testing.TB, nodes []*Mesh, subs []*wiretest.Conn) {
 	}
 }
 
-// aRoute is what a server that is no shoal node sends when it dials, with its ID and cluster.
-func aRoute(id string) string {
+// natsHandshake returns the CONNECT and INFO of a dialing nats-server in cluster C.
+func natsHandshake(id string) string {
 	return fmt.Sprintf(`CONNECT {"echo":true,"headers":true,"name":"%[1]s","cluster":"C","lnoc":true,"ln":true}`+"\r\n"+
 		`INFO {"server_id":"%[1]s","server_name":"%[1]s","version":"2.15.2","proto":3,"host":"127.0.0.1","port":1,`+
 		`"headers":true,"cluster":"C","lnoc":true,"ln":true,"connect_urls":["10.0.0.1:4222"]}`+"\r\n", id)
@@ -103,21 +104,20 @@ func startLone(t testing.TB, tune ...func(*Mesh)) *Mesh {
 	return startPeer(t, "n", ClusterOptions{Name: "C"}, nil, tune...)
 }
 
-// dialRoute connects to the port for routes, swallows INFO and sends what is given.
-func dialRoute(t testing.TB, n *Mesh, send string) *wiretest.Conn {
+// dialRoute connects to the cluster port, skips INFO and sends the given bytes.
+func dialRoute(t testing.TB, m *Mesh, send string) *wiretest.Conn {
 	t.Helper()
-	nc, err := n.network.DialContext(context.Background(), "tcp", n.Addr().String())
+	nc, err := m.network.DialContext(context.Background(), "tcp", m.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	return wiretest.Open(t, nc, send)
 }
 
-// joinRoute makes a route as a server that is no shoal node does, up to where both are registered,
-// and wants the node to announce the lines given.
-func joinRoute(t testing.TB, n *Mesh, id string, interest ...string) *wiretest.Conn {
+// joinRoute registers a route as a nats-server, and expects the given interest lines.
+func joinRoute(t testing.TB, m *Mesh, id string, interest ...string) *wiretest.Conn {
 	t.Helper()
-	p := dialRoute(t, n, aRoute(id))
+	p := dialRoute(t, m, natsHandshake(id))
 	p.Want("PING\r\n")
 	p.Send("PONG\r\n")
 	got := make(map[string]bool)
@@ -131,4 +131,32 @@ func joinRoute(t testing.TB, n *Mesh, id string, interest ...string) *wiretest.C
 	}
 	p.Sync()
 	return p
+}
+
+// secretCluster returns the options of a cluster with a password.
+func secretCluster() ClusterOptions {
+	return ClusterOptions{Name: "C", User: "u", Password: "opensesame"}
+}
+
+// withSecret returns the URL of a node with user and password.
+func withSecret(m *Mesh) *url.URL {
+	u := routeURL(m)
+	u.User = url.UserPassword("u", "opensesame")
+	return u
+}
+
+// waitForMembers waits until all nodes gossip with each other.
+func waitForMembers(t *testing.T, nodes []*Mesh) {
+	t.Helper()
+	for _, m := range nodes {
+		wiretest.Eventually(t, "all are members", func() bool {
+			alive := 0
+			for _, member := range m.members.list() {
+				if member.Liveness == membership.Alive {
+					alive++
+				}
+			}
+			return alive == len(nodes)
+		})
+	}
 }

@@ -10,26 +10,26 @@ import (
 	"shoal/wire"
 )
 
-// A peer may be reached by one connection, or by a pool of them, over which accounts are spread, plus
-// one for each account that has a connection of its own. Each has its slot in link.routes.
+// soleSlot is the slot of a route without a pool. In a pool the slot is the index, and for a dedicated route
+// it is the account's name.
 const soleSlot = "0"
 
-// link is all connections to one peer.
+// link holds all routes to one peer.
 type link struct {
 	routes map[string]*route // by slot
-	pool   *pool             // nil unless this node has to fill it
+	pool   *pool             // nil unless this server dials the pool
 }
 
-// pool is what is needed to dial the connections of a pool.
+// pool is the state for dialing the routes of a pool.
 type pool struct {
-	attempt  attempt // the one by which the first was made
+	attempt  attempt // the attempt that made the first route
 	size     int
 	dialing  map[int]bool
 	failures int
 	next     time.Time
 }
 
-// first returns the connection that is used for what concerns the peer as a whole.
+// first returns the oldest route, which carries announcements for the peer.
 func (l *link) first() *route {
 	var first *route
 	for _, r := range l.routes {
@@ -48,8 +48,8 @@ func poolSize(ours, theirs int) int {
 	return max(ours, theirs)
 }
 
-// place finds the slot of a connection whose other side has introduced itself.
-func (r *route) place() error {
+// assignSlot sets the slot and the scope of a route from the peer's INFO.
+func (r *route) assignSlot() error {
 	own, peer := r.mesh.options().Cluster.PoolSize, r.peer()
 	size := poolSize(own, peer.RoutePoolSize)
 	index := peer.RoutePoolIdx
@@ -64,8 +64,7 @@ func (r *route) place() error {
 	case account != "" && !r.mesh.broker.HasAccount(account):
 		return refusal(fmt.Sprintf("Unable to lookup account %q: account missing", account))
 	case account != "":
-		// Without a pool, the other side will see that it cannot have this connection. Were it
-		// told so, it would try again for ever.
+		// Without a pool, the peer gives up this route by itself. After an error it would retry forever.
 		r.slot = account
 		r.SetScope(pubsub.Scope{Account: account})
 		return nil
@@ -78,7 +77,7 @@ func (r *route) place() error {
 	r.slot = strconv.Itoa(index)
 	scope := pubsub.Scope{Index: index, Size: own}
 	if !r.isShoal {
-		scope.Except = r.mesh.options().SystemAccount // as nats-server has it
+		scope.Except = r.mesh.options().SystemAccount // nats-server gives it a dedicated route
 	}
 	r.SetScope(scope)
 	return nil
@@ -88,7 +87,7 @@ func refusal(text string) error {
 	return &transport.Ending{Reason: transport.ReasonProtocol, Text: text}
 }
 
-// acknowledge answers a peer that gives an account a connection of its own.
+// acknowledge responds to a peer that moves an account to a dedicated route.
 func (r *route) acknowledge(info *wire.ServerInfo) {
 	info.RouteAccount = ""
 	r.SendLine(info.Append(nil))

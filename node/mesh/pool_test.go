@@ -34,8 +34,7 @@ func TestNegotiateCompression(t *testing.T) {
 	}
 }
 
-// TestPooledAndCompressed has nodes with pools of different sizes and all modes of compression in
-// one mesh.
+// TestPooledAndCompressed mixes pool sizes and all compression modes in one mesh.
 func TestPooledAndCompressed(t *testing.T) {
 	t.Parallel()
 	clusters := []ClusterOptions{
@@ -53,22 +52,22 @@ func TestPooledAndCompressed(t *testing.T) {
 	}
 	size := func(a, b int) int { return max(1, poolSize(clusters[a].PoolSize, clusters[b].PoolSize)) }
 	full := func() bool {
-		for i, n := range nodes {
+		for i, m := range nodes {
 			want := 0
 			for k := range nodes {
 				if k != i {
 					want += size(i, k)
 				}
 			}
-			if routes := n.Routes(false); len(routes) != want || !n.Synchronized() {
+			if routes := m.Routes(false); len(routes) != want || !m.Synchronized() {
 				return false
 			}
 		}
 		return true
 	}
 	wiretest.Eventually(t, "all pools are full", full)
-	for i, n := range nodes {
-		for _, r := range n.Routes(false) {
+	for i, m := range nodes {
+		for _, r := range m.Routes(false) {
 			var k int
 			if _, err := fmt.Sscanf(r.RemoteName, "n%d", &k); err != nil {
 				t.Fatal(err)
@@ -81,19 +80,19 @@ func TestPooledAndCompressed(t *testing.T) {
 	}
 	big := strings.Repeat("0123456789", 5_000)
 	var subs []*wiretest.Conn
-	for _, n := range nodes {
-		s := dial(t, n, wiretest.ConnectQuiet+"SUB all 1\r\n")
+	for _, m := range nodes {
+		s := dial(t, m, wiretest.ConnectQuiet+"SUB all 1\r\n")
 		s.Sync()
 		subs = append(subs, s)
 	}
-	for _, n := range nodes {
-		waitForInterest(t, n, len(nodes)-1)
+	for _, m := range nodes {
+		waitForInterest(t, m, len(nodes)-1)
 	}
 	send := func() {
 		t.Helper()
-		for i, n := range nodes {
+		for i, m := range nodes {
 			text := fmt.Sprintf("%d of %s", i, big)
-			p := dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("PUB all %d\r\n%s\r\nPUB all 5\r\nhello\r\n", len(text), text))
+			p := dial(t, m, wiretest.ConnectQuiet+fmt.Sprintf("PUB all %d\r\n%s\r\nPUB all 5\r\nhello\r\n", len(text), text))
 			p.Sync()
 			for _, s := range subs {
 				s.Want(wiretest.Msg("all", "1", text) + wiretest.Msg("all", "1", "hello"))
@@ -101,7 +100,7 @@ func TestPooledAndCompressed(t *testing.T) {
 		}
 	}
 	send()
-	// A connection of a pool that is lost is made again.
+	// A lost route of a pool is dialed again.
 	lost := nodes[0].routes.registered()[0]
 	lost.Cut(&transport.Ending{Reason: transport.ReasonRouteRemoved})
 	wiretest.Eventually(t, "the connection has ended", func() bool {
@@ -113,8 +112,8 @@ func TestPooledAndCompressed(t *testing.T) {
 		return true
 	})
 	wiretest.Eventually(t, "all pools are full again", full)
-	for _, n := range nodes {
-		waitForInterest(t, n, len(nodes)-1)
+	for _, m := range nodes {
+		waitForInterest(t, m, len(nodes)-1)
 	}
 	send()
 }

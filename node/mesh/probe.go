@@ -9,68 +9,69 @@ import (
 	"shoal/node/transport"
 )
 
-// probeTime is how long a route that is under suspicion may take to answer.
-const probeTime = 2 * time.Second
+// probeTimeout is how long a suspected route may take to respond.
+const probeTimeout = 2 * time.Second
 
 const (
-	// silentTime and silentRepeats are how long the peer's TCP may acknowledge nothing, and how often
-	// something was sent again meanwhile, before it counts as out of reach.
-	silentTime    = 4 * time.Second
-	silentRepeats = 3
-	// slowTime is how long a route may take to answer that gets on, though slowly, and slowStep how often
-	// that is looked at.
-	slowTime = 30 * time.Second
-	slowStep = 250 * time.Millisecond
+	// A peer is unreachable if TCP gets no acknowledgment for ackTimeout, despite minRetransmits
+	// retransmissions.
+	ackTimeout     = 4 * time.Second
+	minRetransmits = 3
+	// slowTimeout limits the probe of a route that makes slow progress. The progress is checked every
+	// slowInterval.
+	slowTimeout  = 30 * time.Second
+	slowInterval = 250 * time.Millisecond
 )
 
-// reach is what TCP knows of a peer that does not answer.
+// reach is the reachability of a peer according to TCP.
 type reach int
 
 const (
-	reachable   reach = iota // it has got everything, or that is not known
-	struggling               // it has not, but acknowledges something now and then
-	unreachable              // nothing gets through
+	reachable      reach = iota // all data is acknowledged, or nothing is known
+	retransmitting              // data is being retransmitted
+	unreachable                 // nothing gets through
 )
 
-// reach returns what TCP knows of the peer. Whoever hangs is reachable: his system still acknowledges.
+// reach returns the peer's reachability. A process that hangs is reachable, because its kernel still
+// acknowledges.
 func (r *route) reach() reach {
 	repeats, silence := r.Unacknowledged()
 	switch {
 	case repeats == 0:
 		return reachable
-	case silence < silentTime || repeats < silentRepeats:
-		return struggling
+	case silence < ackTimeout || repeats < minRetransmits:
+		return retransmitting
 	}
 	return unreachable
 }
 
-// errOutOfReach is why a route is cut to a peer that is unreachable.
-var errOutOfReach = errors.New("nothing gets through to it")
+// errUnreachable is the reason for cutting the route to an unreachable peer.
+var errUnreachable = errors.New("the peer is unreachable")
 
-// giveUp cuts a route to a peer that is out of reach.
-func (r *route) giveUp() {
+// cutIfUnreachable cuts the route if TCP cannot reach the peer.
+func (r *route) cutIfUnreachable() {
 	if r.reach() == unreachable {
-		r.EndStale(r.Cut, errOutOfReach) // it cannot be told
+		r.EndStale(r.Cut, errUnreachable) // an error line would not arrive
 	}
 }
 
-// getsOn reports whether a route works, though slowly, so that the answer may be behind something else.
-func (r *route) getsOn(reach reach, now time.Time) bool {
-	return reach == struggling || reach == reachable && now.UnixNano()-r.State().LastActive < int64(silentTime)
+// isProgressing reports whether the route still moves data, so that the PONG may be queued behind it.
+func (r *route) isProgressing(reach reach, now time.Time) bool {
+	return reach == retransmitting || reach == reachable && now.UnixNano()-r.State().LastActive < int64(ackTimeout)
 }
 
-// probe closes a route unless it answers a PING in time. To one that gets on slowly it gives more time.
+// probe is the state of a liveness check. A route that makes slow progress gets more time.
 type probe struct {
 	alarm transport.Alarm
 
 	mu    sync.Mutex // guards the rest
 	sent  time.Time  // when the PING was sent
-	until time.Time  // when the route is closed, zero if nothing is waited for
-	pongs uint64     // that had come when the PING was sent
+	until time.Time  // the deadline, or zero if no probe runs
+	pongs uint64     // the PONG counter when the PING was sent
 }
 
-// probe closes the route unless it answers a PING within the given time. If it is being probed already, the
-// earlier end counts.
+// probe closes the route unless it answers a PING in time. If a probe is running, the earlier deadline
+// applies.
 func (r *route) probe(within time.Duration) {
 	p := &r.probing
 	p.mu.Lock()
@@ -90,7 +91,8 @@ func (r *route) probe(within time.Duration) {
 	r.mesh.engine.Alarms.Set(&p.alarm, p.until)
 }
 
-// checkProbe is the alarm.
+// checkProbe runs at the deadline of a probe. It extends the deadline or ends the route, unless a PONG has
+// arrived.
 func (r *route) checkProbe(now time.Time) time.Time {
 	p := &r.probing
 	p.mu.Lock()
@@ -100,8 +102,8 @@ func (r *route) checkProbe(now time.Time) time.Time {
 		return time.Time{}
 	}
 	reach := r.reach()
-	if !now.Before(p.until) && r.getsOn(reach, now) && now.Sub(p.sent) < slowTime {
-		p.until = now.Add(slowStep)
+	if !now.Before(p.until) && r.isProgressing(reach, now) && now.Sub(p.sent) < slowTimeout {
+		p.until = now.Add(slowInterval)
 	}
 	if now.Before(p.until) {
 		defer p.mu.Unlock()
@@ -111,7 +113,7 @@ func (r *route) checkProbe(now time.Time) time.Time {
 	took := now.Sub(p.sent).Round(time.Millisecond)
 	p.mu.Unlock()
 	if reach == unreachable {
-		r.EndStale(r.Cut, errOutOfReach) // it cannot be told
+		r.EndStale(r.Cut, errUnreachable) // an error line would not arrive
 	} else {
 		r.EndStale(r.End, fmt.Errorf("no answer for %v", took))
 	}

@@ -13,38 +13,34 @@ import (
 	"sync"
 )
 
-// Shoal nodes show each other that they know the password of the cluster without telling it, by HMACs:
-// in the handshake of a route (see challenge.go), and with questions that change something.
+// Shoal nodes prove with HMACs that they know the cluster password: in the handshake (see challenge.go), and
+// in requests that change something.
 //
-// The handshake proves who is at the other end of a connection. A question proves itself besides, to the
-// side that has dialled: for this question, to this server, and a question whose number is not higher than
-// those before it has been heard already.
+// The handshake authenticates the connection. The dialer also checks a proof in each such request. It covers
+// the request and both server IDs, and the ascending request number prevents replays.
 //
-// A cluster without a password trusts whoever reaches its port, here as everywhere.
+// A cluster without a password trusts anyone who can reach its port.
 
-// mostHeard bounds the servers whose numbers are remembered. Their IDs are fresh for every start.
-const mostHeard = 4096
+// keyIterations is the PBKDF2 cost. It slows down guessing the password from an HMAC. A key takes about 20
+// ms, once.
+const keyIterations = 100_000
 
-// stretching is how often a password is hashed on its way to a key: whoever gets hold of an HMAC can guess
-// passwords, and this is what each guess costs. It takes some 20 ms, once.
-const stretching = 100_000
-
-// secrets are the keys that belong to passwords.
-type secrets struct {
-	mu   sync.Mutex // guards keys; held while one is made, so that it is made once
+// keyCache holds the keys that are derived from passwords.
+type keyCache struct {
+	mu   sync.Mutex // guards keys; held during a derivation, so that it runs only once
 	keys map[[2]string][]byte
 }
 
-// key returns the key that belongs to a user and its password, which is in clear.
-func (s *secrets) key(user, password string) []byte {
+// key returns the key for a user and a password in clear.
+func (s *keyCache) key(user, password string) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := s.keys[[2]string{user, password}]
 	if key == nil {
 		var err error
-		key, err = pbkdf2.Key(sha256.New, password, []byte("shoal cluster password of "+user), stretching, sha256.Size)
+		key, err = pbkdf2.Key(sha256.New, password, []byte("shoal cluster password of "+user), keyIterations, sha256.Size)
 		if err != nil {
-			// The hash and the lengths, which are all that can be wrong, are constants.
+			// Only the hash and the lengths can be wrong, and they are constants.
 			panic(fmt.Sprintf("mesh: derive a key: %v", err))
 		}
 		if s.keys == nil {
@@ -55,23 +51,22 @@ func (s *secrets) key(user, password string) []byte {
 	return key
 }
 
-// ownKey returns the key of the node's own password, nil if it has none in clear.
-func (n *Mesh) ownKey() []byte {
-	if o := &n.options().Cluster; o.Password != "" && !o.hashed() {
-		return n.secrets.key(o.User, o.Password)
+// ownKey returns the key for the cluster password, or nil if there is none in clear.
+func (m *Mesh) ownKey() []byte {
+	if o := &m.options().Cluster; o.Password != "" && !o.isHashed() {
+		return m.keyCache.key(o.User, o.Password)
 	}
 	return nil
 }
 
-// gossipKeys returns the keys that seal gossip: those that are configured, or else one that belongs to the
-// password of the cluster. All servers with that password have the same, also those that know it only from the
-// URLs of their routes. There are none without any secret.
-func (n *Mesh) gossipKeys(o *ClusterOptions) [][]byte {
+// gossipKeys returns the configured gossip keys, or a key derived from the password, or nil. A server that
+// has the password only in its route URLs derives the same key.
+func (m *Mesh) gossipKeys(o *ClusterOptions) [][]byte {
 	if len(o.GossipKeys) > 0 {
 		return o.GossipKeys
 	}
 	user, password := o.User, o.Password
-	if password == "" || o.hashed() {
+	if password == "" || o.isHashed() {
 		user, password = "", ""
 		for _, u := range o.Routes {
 			if p, ok := u.User.Password(); ok && p != "" {
@@ -83,69 +78,59 @@ func (n *Mesh) gossipKeys(o *ClusterOptions) [][]byte {
 	if password == "" {
 		return nil
 	}
-	key, err := hkdf.Key(sha256.New, n.secrets.key(user, password), nil, "shoal gossip key", sha256.Size)
+	key, err := hkdf.Key(sha256.New, m.keyCache.key(user, password), nil, "shoal gossip key", sha256.Size)
 	if err != nil {
-		panic(fmt.Sprintf("mesh: derive a key: %v", err)) // as in secrets.key
+		panic(fmt.Sprintf("mesh: derive a key: %v", err)) // as in keyCache.key
 	}
 	return [][]byte{key}
 }
 
-// GossipKeyOfPassword reports whether gossip is sealed with the key that belongs to the password of the cluster, which
-// changes with that and not by itself.
-func (n *Mesh) GossipKeyOfPassword() bool {
-	o, c := &n.options().Cluster, n.members.cluster.Load()
+// GossipKeyOfPassword reports whether the gossip key is derived from the cluster password, and so changes
+// only with it.
+func (m *Mesh) GossipKeyOfPassword() bool {
+	o, c := &m.options().Cluster, m.members.cluster.Load()
 	if c == nil || len(o.GossipKeys) > 0 {
 		return false
 	}
-	return slices.EqualFunc(c.Keyring().Keys(), n.gossipKeys(o), bytes.Equal) && len(c.Keyring().Keys()) > 0
+	return slices.EqualFunc(c.Keyring().Keys(), m.gossipKeys(o), bytes.Equal) && len(c.Keyring().Keys()) > 0
 }
 
-// code returns the HMAC of some parts, of which the first says what they are.
-func code(key []byte, parts ...string) []byte {
-	m := hmac.New(sha256.New, key)
+// mac returns the HMAC of parts. The first part names the purpose.
+func mac(key []byte, parts ...string) []byte {
+	h := hmac.New(sha256.New, key)
 	for _, p := range parts {
-		fmt.Fprintf(m, "%d:%s,", len(p), p)
+		fmt.Fprintf(h, "%d:%s,", len(p), p)
 	}
-	return m.Sum(nil)
+	return h.Sum(nil)
 }
 
-// isCode reports whether text is that HMAC.
-func isCode(text string, want []byte) bool {
+// equalMAC reports in constant time whether text is want in hex.
+func equalMAC(text string, want []byte) bool {
 	got, err := hex.DecodeString(text)
 	return err == nil && hmac.Equal(got, want)
 }
 
-// prove returns the proof for a question to the server with that ID, empty if there is no password.
-func (n *Mesh) prove(id, name string, q *question) string {
-	key := n.ownKey()
+// prove returns the proof for a request to the given server, or "" without a password.
+func (m *Mesh) prove(id, name string, q *request) string {
+	key := m.ownKey()
 	if key == nil {
 		return ""
 	}
-	return hex.EncodeToString(questionCode(key, n.id, id, name, q))
+	return hex.EncodeToString(requestMAC(key, m.id, id, name, q))
 }
 
-func questionCode(key []byte, from, to, name string, q *question) []byte {
-	return code(key, "ask", from, to, name, strconv.FormatUint(q.Number, 10), string(q.Body))
+func requestMAC(key []byte, from, to, name string, q *request) []byte {
+	return mac(key, "ask", from, to, name, strconv.FormatUint(q.Number, 10), string(q.Body))
 }
 
-// proves reports whether a question comes from a server that belongs to the cluster.
-func (r *route) proves(name string, q *question) bool {
+// verifyRequest reports whether a request is authentic and not a replay. It records the request's number.
+func (r *route) verifyRequest(name string, q *request) bool {
 	if r.mesh.options().Cluster.Password == "" || r.attempt == nil {
-		return true // anybody may, or it has shown with its CONNECT that it knows the password
+		return true // there is no password, or CONNECT has proved it
 	}
 	key := r.mesh.ownKey()
-	if key == nil || !isCode(q.Proof, questionCode(key, r.peer().ID, r.mesh.id, name, q)) {
+	if key == nil || !equalMAC(q.Proof, requestMAC(key, r.peer().ID, r.mesh.id, name, q)) {
 		return false
 	}
-	a := &r.mesh.asks
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if q.Number <= a.heard[r.peer().ID] {
-		return false
-	}
-	if len(a.heard) >= mostHeard {
-		clear(a.heard)
-	}
-	a.heard[r.peer().ID] = q.Number
-	return true
+	return r.mesh.requests.advance(r.peer().ID, q.Number)
 }

@@ -6,21 +6,20 @@ import (
 	"time"
 )
 
-// readiness is whether the node knows what its peers are interested in, so that the first message of
-// its first client reaches everybody.
+// readiness tracks whether the interest of all peers has arrived, so that the first message reaches all
+// subscribers.
 type readiness struct {
 	mesh  *Mesh
 	once  sync.Once
 	ready chan struct{}
 }
 
-func (r *readiness) init(n *Mesh) {
-	r.mesh = n
+func (r *readiness) init(m *Mesh) {
+	r.mesh = m
 	r.ready = make(chan struct{})
 }
 
-// check looks whether the node has become ready: every peer it knows of has been tried, and those
-// that were reached have sent all their interest.
+// check marks the mesh as ready if it is synchronized.
 func (r *readiness) check() {
 	if r.mesh.Synchronized() {
 		r.once.Do(func() { close(r.ready) })
@@ -36,24 +35,24 @@ func (r *readiness) wait(ctx context.Context, timeout time.Duration) {
 	case <-r.ready:
 	case <-ctx.Done():
 	case <-timer.C:
-		r.mesh.log.Warn("Serving clients although not all peers have been heard", "after", timeout)
+		r.mesh.log.Warn("Serving clients although not all peers have sent their interest", "after", timeout)
 	}
 }
 
-// Synchronized reports whether every peer that the node knows of has been tried at least once, and
-// all those that it has a route to have sent their interest.
-func (n *Mesh) Synchronized() bool {
-	return n.members.isSettled() && n.targets.settled() && n.routes.synchronized()
+// Synchronized reports whether every known peer was dialed at least once, and all connected peers have sent
+// their interest.
+func (m *Mesh) Synchronized() bool {
+	return m.members.isSettled() && m.targets.allTried() && m.routes.synchronized()
 }
 
-// Ready reports whether the interest of all peers that were there when the node started has been known
-// once. It stays so when peers come and go later, which is what [Node.Synchronized] is about.
-func (n *Mesh) Ready() bool {
-	if n.options().Cluster.Port == 0 {
+// Ready reports whether the mesh has been synchronized at least once, or has no cluster port. Unlike
+// [Mesh.Synchronized], it stays true when peers come and go.
+func (m *Mesh) Ready() bool {
+	if m.options().Cluster.Port == 0 {
 		return true
 	}
 	select {
-	case <-n.readiness.ready:
+	case <-m.readiness.ready:
 		return true
 	default:
 		return false

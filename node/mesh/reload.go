@@ -13,85 +13,84 @@ import (
 
 // Reload applies new options. The identity, the addresses, Network and Logger must stay the same. ctx bounds the
 // wait for other members when gossip keys change. Reloads must not overlap.
-func (n *Mesh) Reload(ctx context.Context, o Options) error {
+func (m *Mesh) Reload(ctx context.Context, o Options) error {
 	if err := o.complete(); err != nil {
 		return err
 	}
-	old := n.opts.Swap(&o)
+	old := m.opts.Swap(&o)
 	if p := o.Cluster.Permissions; !reflect.DeepEqual(p, old.Cluster.Permissions) {
-		n.permitRoutes(p)
+		m.applyPermissions(p)
 	}
 	if o.Cluster.Port != 0 {
-		n.reloadCluster(ctx, &old.Cluster, &o.Cluster)
+		m.reloadCluster(ctx, &old.Cluster, &o.Cluster)
 	}
 	return nil
 }
 
-// reloadCluster has the cluster be as the options say.
-func (n *Mesh) reloadCluster(ctx context.Context, old, opts *ClusterOptions) {
-	n.targets.limit(opts.ConnectRetries)
-	// What a target is configured with may be a new password for the same address.
+// reloadCluster applies changed options to the targets, the routes, the streams and gossip.
+func (m *Mesh) reloadCluster(ctx context.Context, old, opts *ClusterOptions) {
+	m.targets.setRetries(opts.ConnectRetries)
+	// A URL may have a new password for the same address.
 	for _, u := range opts.Routes {
-		n.targets.configure(u)
+		m.targets.addConfigured(u)
 	}
 	for _, u := range old.Routes {
 		addr := routeAddress(u)
 		if slices.ContainsFunc(opts.Routes, func(v *url.URL) bool { return routeAddress(v) == addr }) {
 			continue
 		}
-		n.targets.unconfigure(addr)
-		for _, r := range n.routes.everyone() {
+		m.targets.unconfigure(addr)
+		for _, r := range m.routes.connections() {
 			if r.attempt != nil && r.attempt.configured && r.attempt.addr == addr {
 				r.End(&transport.Ending{Reason: transport.ReasonRouteRemoved})
 			}
 		}
 	}
-	n.wakeDialer()
-	// Whoever has been admitted by the old password has to give the new one. Those that this node has
-	// dialled decide for themselves.
-	secret := opts.User != old.User || opts.Password != old.Password
-	// What two servers have agreed on they agree on anew.
-	agreed := (opts.TLS == nil) != (old.TLS == nil) || opts.Compression != old.Compression || opts.PoolSize != old.PoolSize
-	for _, r := range n.routes.everyone() {
+	m.wakeDialer()
+	// Accepted peers must authenticate again with the new password. Dialed peers apply their own rules.
+	newPassword := opts.User != old.User || opts.Password != old.Password
+	// Negotiated settings need a new handshake.
+	renegotiate := (opts.TLS == nil) != (old.TLS == nil) || opts.Compression != old.Compression || opts.PoolSize != old.PoolSize
+	for _, r := range m.routes.connections() {
 		switch {
-		case agreed:
+		case renegotiate:
 			r.End(&transport.Ending{Reason: transport.ReasonRouteRemoved})
 		case r.EndUnpinned(opts.TLS):
-		case secret && r.attempt == nil:
+		case newPassword && r.attempt == nil:
 			r.End(&transport.Ending{Reason: transport.ReasonAuthFailure})
 		}
 	}
-	for _, s := range n.streams.list() {
+	for _, s := range m.streams.list() {
 		if s.isRevoked(opts) {
 			s.Close()
 		}
 	}
-	c := n.members.cluster.Load()
+	c := m.members.cluster.Load()
 	if c == nil {
 		return
 	}
 	if !slices.Equal(old.Join, opts.Join) {
 		if err := c.ReplaceSeeds(old.Join, opts.Join); err != nil {
-			n.log.Error("Cannot take over what is to be joined", "error", err)
+			m.log.Error("Cannot apply the new seeds of join", "error", err)
 		}
 	}
-	if err := c.SetTag(driftTag, digests(n.options().Settings)); err != nil {
-		n.log.Warn("Others will not see whether this server is configured like them", "error", err)
+	if err := c.SetTag(driftTag, digests(m.options().Settings)); err != nil {
+		m.log.Warn("Cannot publish the digest of the settings by gossip", "error", err)
 	}
-	if err := n.reloadGossipKeys(ctx, c.Keyring(), old, opts); err != nil {
-		n.log.Warn("The keys of gossip are not yet what they should be, reload again when all servers are up", "error", err)
+	if err := m.reloadGossipKeys(ctx, c.Keyring(), old, opts); err != nil {
+		m.log.Warn("The gossip keys were not updated, reload again when all servers are up", "error", err)
 	}
 }
 
-// reloadGossipKeys has gossip use the keys that are configured, on all servers, or else that of the password, on this one.
-// Whoever has another password keeps another key, as it keeps its routes.
-func (n *Mesh) reloadGossipKeys(ctx context.Context, k *membership.Keyring, old, opts *ClusterOptions) error {
+// reloadGossipKeys rotates configured keys on all servers. A key that is derived from the password changes
+// only on this server, as the password does.
+func (m *Mesh) reloadGossipKeys(ctx context.Context, k *membership.Keyring, old, opts *ClusterOptions) error {
 	if len(opts.GossipKeys) > 0 {
 		return k.RotateTo(ctx, opts.GossipKeys)
 	}
-	before, now := n.gossipKeys(old), n.gossipKeys(opts)
+	before, now := m.gossipKeys(old), m.gossipKeys(opts)
 	if (len(before) > 0) != (len(now) > 0) {
-		n.log.Warn("Gossip is encrypted as before until all servers have been restarted, although there is a password now or none any more")
+		m.log.Warn("The password was added or removed, but gossip is encrypted as before until all servers have been restarted")
 	}
 	if len(now) == 0 || slices.EqualFunc(before, now, bytes.Equal) || !slices.EqualFunc(before, k.Keys(), bytes.Equal) {
 		return nil

@@ -17,39 +17,39 @@ import (
 )
 
 const (
-	// firstRoutePing is when a route is pinged for the first time, up to a fifth more.
-	firstRoutePing = time.Second
-	// handshakeTime bounds how long the other side may take to introduce itself.
-	handshakeTime = 5 * time.Second
+	// defaultFirstPing is the delay of a route's first ping, before up to 20 % of jitter.
+	defaultFirstPing = time.Second
+	// handshakeTimeout limits the handshake of a route or a stream.
+	handshakeTimeout = 5 * time.Second
 )
 
-// route is a connection to another server of the cluster. How it becomes one is told in handshake.go.
+// route is a connection to another server of the cluster. See handshake.go for how it begins.
 type route struct {
 	pubsub.Route
 	mesh *Mesh
 
-	attempt *attempt // by which the node has dialled, nil if it has accepted
-	sole    bool     // no other server is behind the address that was dialled
+	attempt      *attempt // nil if the connection was accepted
+	singleServer bool     // the dialed address stands for only one server
 
-	// The rest, unless it says otherwise, belongs to the reader.
-	admitted    bool             // the other side may be a peer: what it has shown of itself is enough
-	newcomer    *throttle.Ticket // until then, if it has dialled
-	proof       challenge
-	slot        string // of the connection among those to the peer
-	compression string // mode that both sides agreed on
-	awaitsInfo  bool   // compression has begun here, but not yet at the other side
-	isShoal     bool
-	owed        int // PONGs that wait for registration
+	// These fields belong to the reader.
+	authenticated bool             // the peer has authenticated
+	ticket        *throttle.Ticket // holds an accepted connection's place in the lobby until then
+	proof         challenge
+	slot          string // identifies the route among those to the same peer
+	compression   string // the agreed mode
+	awaitsInfo    bool   // the second INFO, which starts compression or carries the proof, is still to come
+	isShoal       bool
+	pendingPongs  int // PONGs that are held back until registration
 
-	remote     atomic.Pointer[wire.ServerInfo] // the last INFO of the other side, nil before the first
+	remote     atomic.Pointer[wire.ServerInfo] // the peer's last INFO, or nil before the first
 	registered atomic.Bool
 	detaching  atomic.Bool
-	synced     atomic.Bool // all interest of the other side is known
-	leaving    atomic.Bool // the other side has said that it goes
+	synced     atomic.Bool // the peer's initial interest has arrived
+	leaving    atomic.Bool // the peer has said goodbye
 
-	tried time.Time // when quietRoutes has tried it, which this belongs to
+	lastIdlePing time.Time // belongs to idlePinger
 
-	suspect func() bool // while the other side logs in: whether it is likely to guess
+	suspect func() bool // reports during the login whether the peer is probably guessing
 
 	ping      transport.Alarm
 	handshake transport.Alarm
@@ -57,18 +57,18 @@ type route struct {
 	probing   probe
 }
 
-// newRoute makes the connection over nc a route: one that was dialled, or accepted if a is nil.
-func (n *Mesh) newRoute(nc net.Conn, a *attempt) *route {
-	r := &route{mesh: n, attempt: a}
-	r.Open(n.broker, nc, r)
+// newRoute opens a route on nc. a is nil if the connection was accepted.
+func (m *Mesh) newRoute(nc net.Conn, a *attempt) *route {
+	r := &route{mesh: m, attempt: a}
+	r.Open(m.broker, nc, r)
 	r.Log(slog.LevelDebug, "Route connection created")
 	return r
 }
 
-// begin starts the goroutine of a route.
-func (r *route) begin() {
+// start runs the handshake and the reader in a new goroutine.
+func (r *route) start() {
 	r.serve(func() error {
-		if err := r.encrypt(); err != nil {
+		if err := r.startTLS(); err != nil {
 			return err
 		}
 		r.greet()
@@ -87,76 +87,73 @@ func (r *route) serve(handshake func() error) {
 	}()
 }
 
-// discard closes a connection that came while the node stops.
+// discard closes a connection that arrived during shutdown.
 func (r *route) discard() {
 	r.Cut(&transport.Ending{Reason: transport.ReasonServerShutdown})
 	r.Serve(nil)
 }
 
-// greet sends what an accepting side begins with, and starts the alarms.
+// greet sends INFO on an accepted connection, and sets up the alarms.
 func (r *route) greet() {
-	n := r.mesh
+	m := r.mesh
 	if r.attempt == nil {
-		info := n.routeInfo(nil)
+		info := m.routeInfo(nil)
 		info.Shoal.Nonce = r.challenge()
 		r.SendLine(info.Append(nil))
 	}
 	r.handshake.Fire = r.checkHandshake
-	patience := handshakeTime
-	if r.attempt == nil && n.options().Cluster.User != "" {
-		patience = n.options().AuthTimeout
+	timeout := handshakeTimeout
+	if r.attempt == nil && m.options().Cluster.User != "" {
+		timeout = m.options().AuthTimeout
 	}
-	n.engine.Alarms.Set(&r.handshake, time.Now().Add(patience))
+	m.engine.Alarms.Set(&r.handshake, time.Now().Add(timeout))
 	r.ping.Fire = r.checkPing
 	r.probing.alarm.Fire = r.checkProbe
 }
 
-// peer returns what the other side has said of itself, or nil.
+// peer returns the peer's last INFO, or nil.
 func (r *route) peer() *wire.ServerInfo { return r.remote.Load() }
 
-// maxStrangers bounds the connections to the cluster port that have not shown yet that they belong to the cluster.
-const maxStrangers = 512
-
-// giveWay closes a connection to the cluster port that has proved nothing, since others need its place. It may
-// have become a stream of gossip meanwhile.
-func (r *route) giveWay() {
-	if r.mesh.strangerLines.Allow(time.Now(), r.IP()) {
-		r.Log(slog.LevelWarn, "There are too many connections to the cluster port that do not say who they are, closing the oldest of this address")
+// evict closes an unauthenticated connection because the lobby is full. It may be a gossip stream by now.
+func (r *route) evict() {
+	if r.mesh.refusalLog.Allow(time.Now(), r.IP()) {
+		r.Log(slog.LevelWarn, "Too many unauthenticated connections to the cluster port, closing the oldest from this address")
 	}
 	r.Cut(&transport.Ending{Reason: transport.ReasonClientClosed})
 }
 
-// levelOfEnd returns the level at which the log has the end of the connection, which is given for others.
-func (r *route) levelOfEnd(level slog.Level, e *transport.Ending) slog.Level {
+// closeLevel returns the log level for the end of the connection. level is the default for the reason.
+func (r *route) closeLevel(level slog.Level, e *transport.Ending) slog.Level {
 	switch {
 	case r.registered.Load() && e.Err == nil && (e.Reason == transport.ReasonClientClosed || e.Reason == transport.ReasonServerShutdown):
-		return slog.LevelDebug // peerLog tells what has become of the peer
+		return slog.LevelDebug // peerLog reports it
 	case r.registered.Load():
 		return max(level, slog.LevelInfo)
 	case r.attempt != nil:
-		return slog.LevelDebug // attemptFailed tells of it
-	case level > slog.LevelDebug && !r.mesh.strangerLines.Allow(time.Now(), r.IP()+string(e.Reason)):
-		return slog.LevelDebug // whoever is refused comes again
+		return slog.LevelDebug // attemptFailed reports it
+	case level > slog.LevelDebug && !r.mesh.refusalLog.Allow(time.Now(), r.IP()+string(e.Reason)):
+		return slog.LevelDebug // refused servers retry
 	}
 	return level
 }
 
-// sendsAway reports whether the other side sends its clients elsewhere, as it has said itself.
-func (r *route) sendsAway() bool {
+// isDraining reports whether the peer has announced that it drains or leaves.
+func (r *route) isDraining() bool {
 	peer := r.peer()
 	return r.leaving.Load() || isShoal(peer) && peer.Shoal.Draining
 }
 
-// Inspect implements [pubsub.Handler]. Nothing that comes before CONNECT is worth parsing.
+// Inspect implements [pubsub.Handler]. An accepted connection must begin with CONNECT or the first line of a
+// stream.
 func (r *route) Inspect(b []byte) error {
-	if r.attempt != nil || r.admitted {
+	if r.attempt != nil || r.authenticated {
 		return nil
 	}
 	if err := r.acceptStream(b); err != nil {
 		return err
 	}
 	if transport.StartsTLS(b) {
-		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("it wants TLS, which --cluster does not have here")}
+		return &transport.Ending{Reason: transport.ReasonProtocol, Err: errors.New("the peer starts TLS, but this cluster port has no TLS")}
 	}
 	if b[0]|0x20 != 'c' {
 		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
@@ -166,29 +163,28 @@ func (r *route) Inspect(b []byte) error {
 
 // Handle implements [pubsub.Handler].
 func (r *route) Handle(op *wire.Op) error {
-	if !r.admitted && !r.mayPrecede(op.Verb) {
+	if !r.authenticated && !r.allowsBeforeTrust(op.Verb) {
 		return &transport.Ending{Reason: transport.ReasonAuthFailure, Text: wire.TextAuthorization}
 	}
 	switch op.Verb {
 	case wire.RMsg, wire.RHMsg, wire.LMsg:
-		r.asked(op)
+		r.handleControl(op)
 	case wire.Connect:
-		return r.connect(op)
+		return r.handleConnect(op)
 	case wire.Info:
-		return r.info(op)
+		return r.handleInfo(op)
 	case wire.Ping:
-		r.pinged()
+		r.handlePing()
 	case wire.Pong:
-		r.ponged()
+		r.handlePong()
 	case wire.Err:
-		return r.refused(op)
+		return r.handleErr(op)
 	}
 	return nil
 }
 
-// mayPrecede reports whether an operation may come before it is known that the other side belongs to the
-// cluster.
-func (r *route) mayPrecede(v wire.Verb) bool {
+// allowsBeforeTrust reports whether the peer may send an operation before it has authenticated.
+func (r *route) allowsBeforeTrust(v wire.Verb) bool {
 	switch v {
 	case wire.Connect, wire.Info:
 		return true
@@ -200,34 +196,34 @@ func (r *route) mayPrecede(v wire.Verb) bool {
 
 // Closed implements [pubsub.Handler].
 func (r *route) Closed(e *transport.Ending, _ int) {
-	n := r.mesh
-	n.engine.Alarms.Cancel(&r.ping)
-	n.engine.Alarms.Cancel(&r.handshake)
-	n.engine.Alarms.Cancel(&r.probing.alarm)
-	r.newcomer.Leave()
+	m := r.mesh
+	m.engine.Alarms.Cancel(&r.ping)
+	m.engine.Alarms.Cancel(&r.handshake)
+	m.engine.Alarms.Cancel(&r.probing.alarm)
+	r.ticket.Leave()
 	if e.Reason == transport.ReasonDetached {
 		return // Mesh.Detach removes the route
 	}
-	n.routes.remove(r)
-	r.LogClosed("Router", r.levelOfEnd(e.Reason.Level(), e))
+	m.routes.remove(r)
+	r.LogClosed("Router", r.closeLevel(e.Reason.Level(), e))
 }
 
-// pinged answers PING. The first answer tells the other side that it has seen all our interest.
-func (r *route) pinged() {
+// handlePing answers PING. The first PONG signals that all interest was sent, so it waits for registration.
+func (r *route) handlePing() {
 	if r.peer() != nil && !r.registered.Load() {
-		r.owed++
+		r.pendingPongs++
 		return
 	}
 	r.Reply(pongLine)
 }
 
-func (r *route) ponged() {
+func (r *route) handlePong() {
 	r.pongs.Add(1)
 	if r.slot == "" {
-		return // they are not acquainted yet
+		return // the handshake is not finished
 	}
 	if !r.registered.Load() {
-		// The judge has accepted this one, so an older one is dead.
+		// The arbiter has accepted this connection, so an older one in the same slot is dead.
 		if old := r.mesh.routes.inSlot(r.peer().ID, r.slot); old != nil {
 			old.End(&transport.Ending{Reason: transport.ReasonDuplicateRoute})
 			r.mesh.routes.unregister(old)
@@ -244,35 +240,36 @@ func (r *route) ponged() {
 	}
 }
 
-// update carries out a later INFO about the other side itself.
+// update applies a later INFO in which the peer describes itself.
 func (r *route) update(info *wire.ServerInfo) error {
 	stops := info.Shoal != nil && info.Shoal.Leaving
 	if stops {
-		r.mesh.targets.stops(time.Now(), info.ID)
-		r.mesh.members.leaves(info.ID)
+		r.mesh.targets.markStopped(time.Now(), info.ID)
+		r.mesh.members.markLeaving(info.ID)
 	}
 	if info.LameDuck || stops {
 		r.leaving.Store(true)
-		r.mesh.peerLog.leaves(info.ID)
+		r.mesh.peerLog.markLeaving(info.ID)
 		r.SetPenalty(pubsub.PenaltyLeaving, true)
 		r.mesh.host.PeersChanged()
 		return nil
 	}
-	r.permitted(info)
+	r.updatePermissions(info)
 	if !r.isShoal || info.Shoal == nil {
 		return nil
 	}
-	// nats-server fixes the rest at the handshake; between shoal nodes it may change.
+	// Only shoal nodes change the other fields after the handshake.
 	for _, c := range r.mesh.routes.to(info.ID) {
 		c.SetPenalty(pubsub.PenaltyDraining, info.Shoal.Draining)
 	}
 	r.remote.Store(info)
 	r.mesh.host.PeersChanged()
-	return r.meet(info.Cluster, info.Shoal.ClusterConfigured, true)
+	return r.mergeClusterName(info.Cluster, info.Shoal.ClusterConfigured, true)
 }
 
-// refused carries out -ERR. Some are no fault: nats-server dials once more for its system account.
-func (r *route) refused(op *wire.Op) error {
+// handleErr ends the route after -ERR. Some errors are harmless: nats-server dials an extra route for its
+// system account.
+func (r *route) handleErr(op *wire.Op) error {
 	if string(op.Arg) == "'"+wire.TextStale+"'" {
 		return &transport.Ending{Reason: transport.ReasonStale, Err: errors.New("this server has not answered the peer in time")}
 	}
@@ -285,7 +282,7 @@ func (r *route) refused(op *wire.Op) error {
 	return &transport.Ending{Reason: transport.ReasonClientClosed, Err: err}
 }
 
-// checkHandshake is the alarm of a connection that is not a route in time.
+// checkHandshake ends a connection when its handshake times out.
 func (r *route) checkHandshake(time.Time) time.Time {
 	e := &transport.Ending{Reason: transport.ReasonAuthTimeout}
 	if r.attempt == nil && r.peer() == nil {
@@ -295,7 +292,7 @@ func (r *route) checkHandshake(time.Time) time.Time {
 	return time.Time{}
 }
 
-// checkPing is the alarm for the next PING, which traffic does not put off.
+// checkPing sends the periodic ping. Traffic does not postpone it.
 func (r *route) checkPing(now time.Time) time.Time {
 	opts := r.mesh.options()
 	r.CheckPing(now, opts.Cluster.PingInterval, cmp.Or(opts.Cluster.MaxPingsOut, opts.MaxPingsOut))

@@ -11,23 +11,22 @@ import (
 
 	"shoal/node/pubsub"
 	"shoal/node/transport"
-	"shoal/wire"
 )
 
-// routes are the connections of a node to its peers.
+// routes is the table of all connections to peers.
 type routes struct {
 	mu     sync.Mutex // guards the rest
 	all    map[*route]struct{}
-	links  map[string]*link  // with registered connections, by ID of the peer
-	closed *transport.Ending // why there are no more
+	links  map[string]*link  // the registered routes, by peer ID
+	closed *transport.Ending // set once new connections are refused
 }
 
 func (t *routes) init() {
 	t.all, t.links = make(map[*route]struct{}), make(map[string]*link)
 }
 
-// add takes in a new connection, for which a goroutine is going to be started. It reports whether
-// there may be one.
+// add records a new connection and counts the goroutine of its reader. It reports false if the table is
+// closed.
 func (t *routes) add(r *route) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -35,13 +34,13 @@ func (t *routes) add(r *route) bool {
 		return false
 	}
 	t.all[r] = struct{}{}
-	// Under the lock, so that a node that has refused a connection waits for all that came before.
+	// Counting under the lock makes a shutdown wait for every connection that was not refused.
 	r.mesh.engine.Goroutines.Add(1)
 	return true
 }
 
-// register gives r its slot, or returns the connection that has it. It reports whether r is the first
-// connection to its peer.
+// register puts r in its slot, or returns the route that occupies it. first is true if r is the only route to
+// its peer.
 func (t *routes) register(r *route) (first bool, old *route) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -57,8 +56,7 @@ func (t *routes) register(r *route) (first bool, old *route) {
 	return len(l.routes) == 1, nil
 }
 
-// unregister makes room for another connection in the slot of r. It reports whether r was the last
-// connection to its peer.
+// unregister frees the slot of r. It reports whether r was the last route to its peer.
 func (t *routes) unregister(r *route) (last bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -77,33 +75,33 @@ func (t *routes) unregister(r *route) (last bool) {
 	return false
 }
 
-// remove forgets a connection that has ended.
+// remove deletes a closed connection, and notifies the dialer, gossip and the host.
 func (t *routes) remove(r *route) {
 	t.mu.Lock()
 	delete(t.all, r)
 	stops := t.closed != nil
 	t.mu.Unlock()
-	n := r.mesh
+	m := r.mesh
 	if t.unregister(r) {
-		n.targets.disconnected(r.peer().ID, time.Now(), r.attempt != nil, r.leaving.Load())
-		n.peerLog.disconnected(r.peer().ID, time.Now())
+		m.targets.markDisconnected(r.peer().ID, time.Now(), r.attempt != nil, r.leaving.Load())
+		m.peerLog.markDisconnected(r.peer().ID, time.Now())
 		if !stops && !r.leaving.Load() {
-			n.members.lost(r.peer().ID)
+			m.members.checkMember(r.peer().ID)
 		}
-		n.host.PeersChanged()
+		m.host.PeersChanged()
 	}
 	if r.attempt != nil && !r.registered.Load() {
 		if r.attempt.pooled {
 			t.poolDialed(r.attempt.id, r.attempt.poolIndex, false)
 		} else {
-			n.attemptEnded(r)
+			m.attemptEnded(r)
 		}
 	}
-	n.wakeDialer() // a pool may have lost a connection
-	n.readiness.check()
+	m.wakeDialer() // a pool may have lost a connection
+	m.readiness.check()
 }
 
-// inSlot returns the registered connection to a peer in that slot, or nil.
+// inSlot returns the route to a peer in the given slot, or nil.
 func (t *routes) inSlot(id, slot string) *route {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -113,14 +111,14 @@ func (t *routes) inSlot(id, slot string) *route {
 	return nil
 }
 
-// forget drops a connection that goes on as something else.
+// forget deletes a connection that stays open as a stream or a detached socket.
 func (t *routes) forget(r *route) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.all, r)
 }
 
-// to returns all registered connections to a peer.
+// to returns all registered routes to a peer.
 func (t *routes) to(id string) []*route {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,15 +128,15 @@ func (t *routes) to(id string) []*route {
 	return nil
 }
 
-// knows reports whether there is a registered connection to a peer.
-func (t *routes) knows(id string) bool {
+// has reports whether there is a registered route to a peer.
+func (t *routes) has(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.links[id] != nil
 }
 
-// list returns one registered connection for each peer, the oldest first.
-func (t *routes) list() []*route {
+// perPeer returns one registered route for each peer, the oldest first.
+func (t *routes) perPeer() []*route {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	list := make([]*route, 0, len(t.links))
@@ -184,8 +182,8 @@ func sortByAge(list []*route) {
 	slices.SortFunc(list, func(a, b *route) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// everyone returns all connections, also those without a registered peer.
-func (t *routes) everyone() []*route {
+// connections returns all connections, including those in the handshake.
+func (t *routes) connections() []*route {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	list := make([]*route, 0, len(t.all))
@@ -195,9 +193,9 @@ func (t *routes) everyone() []*route {
 	return list
 }
 
-// renamed tells shoal nodes the new name of the cluster, which the node has learned on the
-// connection from. Others know the route under the old name; it has to be made anew.
-func (t *routes) renamed(from *route) {
+// announceClusterName sends shoal peers the cluster name that was adopted on the route from. It ends the
+// routes to other servers, which cannot rename a route.
+func (t *routes) announceClusterName(from *route) {
 	for _, r := range t.registered() {
 		switch {
 		case r == from || from.peer() != nil && r.peer().ID == from.peer().ID:
@@ -209,23 +207,14 @@ func (t *routes) renamed(from *route) {
 	}
 }
 
-// Announce sends a new INFO to all shoal peers. nats-server would ignore it.
-func (n *Mesh) Announce() {
-	for _, r := range n.routes.list() {
-		if isShoal(r.peer()) {
-			r.SendLine(r.mesh.routeInfo(r).Append(nil))
-		}
-	}
-}
-
 // broadcast sends a line to all peers.
 func (t *routes) broadcast(line []byte) {
-	for _, r := range t.list() {
+	for _, r := range t.perPeer() {
 		r.SendLine(line)
 	}
 }
 
-// refuse lets nobody become a peer any more.
+// refuse makes add fail from now on.
 func (t *routes) refuse(e *transport.Ending) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -234,18 +223,15 @@ func (t *routes) refuse(e *transport.Ending) {
 	}
 }
 
-// close ends all connections in good order and refuses new ones.
+// close ends all connections gracefully and refuses new ones.
 func (t *routes) close(e *transport.Ending) {
 	t.refuse(e)
-	for _, r := range t.everyone() {
+	for _, r := range t.connections() {
 		r.End(e)
 	}
 }
 
-// isShoal reports whether the server that sent an INFO is a shoal node.
-func isShoal(info *wire.ServerInfo) bool { return info.Shoal != nil && info.Shoal.Proto > 0 }
-
-// fillPool has the connections of a pool dialled, of which r is the first that this node has made.
+// fillPool schedules the missing routes of r's pool, if this server dialed r.
 func (t *routes) fillPool(r *route) {
 	size := poolSize(r.mesh.options().Cluster.PoolSize, r.peer().RoutePoolSize)
 	if size == 0 || r.attempt == nil {
@@ -265,9 +251,9 @@ func (t *routes) fillPool(r *route) {
 	l.pool.next = time.Time{}
 }
 
-// due returns the connections of pools that are to be dialled now, and when to ask again. A pool is
-// filled one by one: the next is dialled when the last is registered.
-func (t *routes) due(now time.Time) (list []attempt, next time.Time) {
+// takeDue returns the pool attempts that are due, and the time of the next. The routes of a pool are dialed
+// one at a time.
+func (t *routes) takeDue(now time.Time) (list []attempt, next time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, l := range t.links {
@@ -293,7 +279,7 @@ func (t *routes) due(now time.Time) (list []attempt, next time.Time) {
 	return list, next
 }
 
-// poolDialed notes the outcome of dialling a connection of a pool.
+// poolDialed records the result of a pool attempt.
 func (t *routes) poolDialed(id string, index int, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

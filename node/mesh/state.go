@@ -83,23 +83,12 @@ func (r *route) state(session pubsub.RouteState) State {
 	return s
 }
 
-// withoutProof returns a copy of info without nonces and proof.
-func withoutProof(info *wire.ServerInfo) wire.ServerInfo {
-	c := *info
-	c.Nonce = ""
-	if c.Shoal != nil {
-		c.Shoal = new(*c.Shoal)
-		c.Shoal.Nonce, c.Shoal.Proof = "", ""
-	}
-	return c
-}
-
 // Detach takes the route with the given [RouteInfo.ID] out of the mesh, and returns its open socket and its state for
 // [Mesh.Restore]. The mesh does not dial a replacement, because the peer still has the route.
 //
 // A compressed route cannot be detached, and stays connected. For other errors see [pubsub.Route.Detach].
-func (n *Mesh) Detach(ctx context.Context, id uint64) (net.Conn, State, error) {
-	routes := n.routes.registered()
+func (m *Mesh) Detach(ctx context.Context, id uint64) (net.Conn, State, error) {
+	routes := m.routes.registered()
 	i := slices.IndexFunc(routes, func(r *route) bool { return r.ID == id })
 	if i < 0 || routes[i].detaching.Swap(true) {
 		return nil, State{}, fmt.Errorf("mesh: there is no route %d", id)
@@ -108,15 +97,15 @@ func (n *Mesh) Detach(ctx context.Context, id uint64) (net.Conn, State, error) {
 	nc, session, err := r.Detach(ctx)
 	if err != nil {
 		if e := r.Ending(); e != nil && e.Reason == transport.ReasonDetached {
-			n.routes.remove(r) // the route is lost
+			m.routes.remove(r) // the route is lost
 		}
 		r.detaching.Store(false)
 		return nil, State{}, err
 	}
-	n.routes.dropPool(r.peer().ID)
-	n.routes.unregister(r)
-	n.routes.forget(r)
-	n.host.PeersChanged()
+	m.routes.dropPool(r.peer().ID)
+	m.routes.unregister(r)
+	m.routes.forget(r)
+	m.host.PeersChanged()
 	return nc, r.state(session), nil
 }
 
@@ -124,42 +113,42 @@ func (n *Mesh) Detach(ctx context.Context, id uint64) (net.Conn, State, error) {
 // so that the mesh does not dial the peer first. It also works later.
 //
 // After an error nc is untouched, unless a shutdown or another route to the peer came during the call: then it is closed.
-func (n *Mesh) Restore(nc net.Conn, s State) error {
+func (m *Mesh) Restore(nc net.Conn, s State) error {
 	if err := s.Validate(); err != nil {
 		return err
 	}
-	r := n.routeFrom(&s)
+	r := m.routeFrom(&s)
 	errTaken := fmt.Errorf("mesh: cannot restore route %d: there is a route with the same Info.ID and Scope", s.ID)
-	switch _, _, nameErr := n.cluster.preview(s.ClusterName, s.ClusterConfigured, true); {
-	case n.listener == nil || n.routes.isClosed():
+	switch _, _, nameErr := m.cluster.preview(s.ClusterName, s.ClusterConfigured, true); {
+	case m.listener == nil || m.routes.isClosed():
 		return fmt.Errorf("mesh: cannot restore route %d: the cluster port is not open", s.ID)
-	case s.ServerID != n.id:
+	case s.ServerID != m.id:
 		return fmt.Errorf("mesh: cannot restore route %d: ServerID is that of another server", s.ID)
 	case nameErr != nil:
 		return fmt.Errorf("mesh: cannot restore route %d: ClusterName %q is that of another cluster", s.ID, s.ClusterName)
-	case n.routes.inSlot(s.Info.ID, r.slot) != nil:
+	case m.routes.inSlot(s.Info.ID, r.slot) != nil:
 		return errTaken
 	}
-	if err := r.Restore(n.broker, nc, r, s.RouteState); err != nil {
+	if err := r.Restore(m.broker, nc, r, s.RouteState); err != nil {
 		return err
 	}
-	if !n.routes.add(r) {
+	if !m.routes.add(r) {
 		r.discard()
 		return fmt.Errorf("mesh: cannot restore route %d: %w", s.ID, net.ErrClosed)
 	}
 	defer r.serve(nil)
-	if _, old := n.routes.register(r); old != nil {
+	if _, old := m.routes.register(r); old != nil {
 		r.Cut(&transport.Ending{Reason: transport.ReasonDuplicateRoute})
 		return errTaken
 	}
-	n.cluster.restore(s.ClusterName, s.ClusterConfigured, len(n.routes.registered()) == 1)
-	n.resume(r)
+	m.cluster.restore(s.ClusterName, s.ClusterConfigured, len(m.routes.registered()) == 1)
+	m.resume(r)
 	return nil
 }
 
 // routeFrom returns a route as it is after the handshake, still without its session.
-func (n *Mesh) routeFrom(s *State) *route {
-	r := &route{mesh: n, admitted: true, isShoal: isShoal(&s.Info), compression: s.Compression}
+func (m *Mesh) routeFrom(s *State) *route {
+	r := &route{mesh: m, authenticated: true, isShoal: isShoal(&s.Info), compression: s.Compression}
 	r.slot = cmp.Or(s.Scope.Account, strconv.Itoa(s.Scope.Index))
 	r.ping.Fire, r.probing.alarm.Fire = r.checkPing, r.checkProbe
 	r.remote.Store(new(withoutProof(&s.Info)))
@@ -171,7 +160,7 @@ func (n *Mesh) routeFrom(s *State) *route {
 	}
 	r.attempt = &attempt{poolIndex: s.Scope.Index, target: target{addr: s.Dialed, id: s.Info.ID, mode: s.GossipMode,
 		configured: s.Configured, vouched: s.Vouched, foreign: s.Vouched && needsPassword(&s.Info)}}
-	for _, u := range n.options().Cluster.Routes {
+	for _, u := range m.options().Cluster.Routes {
 		if routeAddress(u) == s.Dialed {
 			r.attempt.url = u // the password is not part of the state
 		}
@@ -180,14 +169,14 @@ func (n *Mesh) routeFrom(s *State) *route {
 }
 
 // resume starts the pings of a restored route, and reports it to the dialer and the host. The peers know it already.
-func (n *Mesh) resume(r *route) {
+func (m *Mesh) resume(r *route) {
 	now, id := time.Now(), r.peer().ID
-	n.engine.Alarms.Set(&r.ping, now.Add(n.options().FirstPing))
-	n.targets.connected(id)
+	m.engine.Alarms.Set(&r.ping, now.Add(m.options().FirstPing))
+	m.targets.markConnected(id)
 	if a := r.attempt; a != nil {
-		n.targets.note(now, id, a.addr, a.mode, a.foreign, a.vouched)
-		n.routes.fillPool(r)
+		m.targets.addDiscovered(now, id, a.addr, a.mode, a.foreign, a.vouched)
+		m.routes.fillPool(r)
 	}
-	n.peerLog.wake()
-	n.rememberPeer(r)
+	m.peerLog.wake()
+	m.rememberPeer(r)
 }

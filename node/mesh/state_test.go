@@ -17,9 +17,9 @@ import (
 )
 
 // detachRoute detaches the oldest route and passes its state through JSON.
-func detachRoute(t *testing.T, n *Mesh) (net.Conn, State) {
+func detachRoute(t *testing.T, m *Mesh) (net.Conn, State) {
 	t.Helper()
-	nc, s, err := n.Detach(t.Context(), n.Routes(false)[0].ID)
+	nc, s, err := m.Detach(t.Context(), m.Routes(false)[0].ID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,14 +55,14 @@ func replaceMesh(t *testing.T, old *Mesh) *Mesh {
 
 func TestRestoreWithinMessage(t *testing.T) {
 	o := ClusterOptions{Name: "C", Permissions: &RoutePermissions{Export: auth.SubjectRules{Deny: []string{"p.no"}}}}
-	n := startPeer(t, "n", o, nil)
-	p := joinRoute(t, n, "X")
+	m := startPeer(t, "n", o, nil)
+	p := joinRoute(t, m, "X")
 	p.Send("RS+ $G p.* q 3\r\nRMSG $G x 2\r\nhi\r\nPING\r\nRMSG $G in 5\r\nhe")
 	p.Want("PONG\r\n")
-	before := n.Routes(true)[0]
-	n = replaceMesh(t, n)
+	before := m.Routes(true)[0]
+	m = replaceMesh(t, m)
 	defer p.Conn.Close() // or the shutdown of the new mesh waits for it
-	after := n.Routes(true)[0]
+	after := m.Routes(true)[0]
 	if !after.Start.Equal(before.Start) || after.InMsgs != 1 {
 		t.Errorf("got %+v", after)
 	}
@@ -70,7 +70,7 @@ func TestRestoreWithinMessage(t *testing.T) {
 	if !reflect.DeepEqual(after, before) {
 		t.Errorf("got %+v, want %+v", after, before)
 	}
-	c := dial(t, n, wiretest.ConnectQuiet+"SUB in 1\r\n")
+	c := dial(t, m, wiretest.ConnectQuiet+"SUB in 1\r\n")
 	p.Want("RS+ $G in\r\n")
 	p.Send("llo\r\n")
 	c.Want(wiretest.Msg("in", "1", "hello"))
@@ -91,9 +91,9 @@ func TestRestoreBothEnds(t *testing.T) {
 			a := startPeer(t, "a", o, nil)
 			b := startPeer(t, "b", o, []*Mesh{a})
 			describe := func() (list []string) {
-				for _, n := range []*Mesh{a, b} {
-					cluster, _ := n.ClusterName()
-					for _, r := range n.Routes(false) {
+				for _, m := range []*Mesh{a, b} {
+					cluster, _ := m.ClusterName()
+					for _, r := range m.Routes(false) {
 						if r.Synchronized {
 							list = append(list, fmt.Sprint(r.ID, r.Start.UnixNano(), r.Solicited, r.Configured, cluster))
 						}
@@ -106,8 +106,8 @@ func TestRestoreBothEnds(t *testing.T) {
 			b = replaceMesh(t, b)
 			a = replaceMesh(t, a)
 			nodes := []*Mesh{a, b}
-			wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
-			if err := a.Request(t.Context(), b.id, verbFigures, nil, nil); err != nil {
+			wantFullDelivery(t, nodes, subscribeEverywhere(t, nodes))
+			if err := a.Request(t.Context(), b.id, figuresCommand, nil, nil); err != nil {
 				t.Error(err)
 			}
 			if after := describe(); !slices.Equal(after, before) {
@@ -120,7 +120,7 @@ func TestRestoreBothEnds(t *testing.T) {
 func TestRestoredRouteIsRedialed(t *testing.T) {
 	a, b := startEchoPair(t, secretCluster())
 	b = replaceMesh(t, b)
-	lost := b.routes.list()[0]
+	lost := b.routes.perPeer()[0]
 	lost.Cut(&transport.Ending{Reason: transport.ReasonRouteRemoved})
 	wiretest.Eventually(t, "there is a new route", func() bool {
 		r := b.routes.inSlot(a.id, soleSlot)
@@ -129,10 +129,10 @@ func TestRestoredRouteIsRedialed(t *testing.T) {
 }
 
 func TestRestoreNamesInvalidField(t *testing.T) {
-	n := startLone(t)
-	p := joinRoute(t, n, "X")
-	nc, good := detachRoute(t, n)
-	joinRoute(t, n, "Y")
+	m := startLone(t)
+	p := joinRoute(t, m, "X")
+	nc, good := detachRoute(t, m)
+	joinRoute(t, m, "Y")
 	for want, spoil := range map[string]func(*State){
 		"Start":               func(s *State) { s.Start = time.Time{} },
 		"ServerID is missing": func(s *State) { s.ServerID = "" },
@@ -148,12 +148,12 @@ func TestRestoreNamesInvalidField(t *testing.T) {
 	} {
 		s := good
 		spoil(&s)
-		wantError(t, n.Restore(nc, s), want)
-		if len(n.routes.everyone()) != 1 {
+		wantError(t, m.Restore(nc, s), want)
+		if len(m.routes.connections()) != 1 {
 			t.Fatalf("%s: a connection is left", want)
 		}
 	}
-	if err := n.Restore(nc, good); err != nil {
+	if err := m.Restore(nc, good); err != nil {
 		t.Fatal(err)
 	}
 	p.Sync()
@@ -167,7 +167,7 @@ func TestDetachErrors(t *testing.T) {
 		wantError(t, err, want)
 	}
 	nodes := []*Mesh{a, b}
-	wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
+	wantFullDelivery(t, nodes, subscribeEverywhere(t, nodes))
 	if a.Routes(false)[0].ID != id {
 		t.Error("the route was replaced")
 	}

@@ -52,7 +52,7 @@ func (r *route) acceptStream(b []byte) error {
 	return pubsub.HandOver(func(nc net.Conn, unread []byte) {
 		r.mesh.engine.Alarms.Cancel(&r.handshake)
 		r.mesh.routes.forget(r)
-		s.Conn, s.onClose = nc, func() { r.newcomer.Leave() }
+		s.Conn, s.onClose = nc, func() { r.ticket.Leave() }
 		if r.Ending() != nil {
 			s.Close() // a timeout, a reload or a shutdown came first
 			return
@@ -81,8 +81,8 @@ func (r *route) admitStream(word, args string, handle func(net.Conn, string)) (f
 		text := "No Handler For " + word
 		return nil, &transport.Ending{Reason: transport.ReasonClientClosed, Text: text, Err: errors.New(text)}
 	}
-	r.newcomer.Leave()
-	r.SendLine([]byte("+OK " + r.proof.answer + "\r\n"))
+	r.ticket.Leave()
+	r.SendLine([]byte("+OK " + r.proof.response + "\r\n"))
 	return func(s *stream) {
 		if err := r.mesh.addStream(s, func() {
 			defer s.Close()

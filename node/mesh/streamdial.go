@@ -27,35 +27,35 @@ const maxHandshakeBytes = 256 << 10
 // [errors.ErrUnsupported].
 //
 // The caller closes the stream. So does [Mesh.Close], and a reload that changes the password or unpins the peer.
-func (n *Mesh) Dial(ctx context.Context, serverID, word string) (net.Conn, error) {
-	s, err := n.dialStream(ctx, serverID, word)
+func (m *Mesh) Dial(ctx context.Context, serverID, word string) (net.Conn, error) {
+	s, err := m.dialStream(ctx, serverID, word)
 	if err != nil {
-		return nil, fmt.Errorf("mesh: dial %s at %s: %w", word, n.nameOf(serverID), err)
+		return nil, fmt.Errorf("mesh: dial %s at %s: %w", word, m.nameOf(serverID), err)
 	}
 	return s, nil
 }
 
-func (n *Mesh) dialStream(ctx context.Context, id, word string) (*stream, error) {
+func (m *Mesh) dialStream(ctx context.Context, id, word string) (*stream, error) {
 	if err := checkWord(word); err != nil {
 		return nil, err
 	}
-	a, addr, err := n.streamTarget(id)
+	a, addr, err := m.streamTarget(id)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTime)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	s, err := n.openStream(ctx, addr, a.addr, func(s *stream, in *bufio.Reader, info *wire.ServerInfo) error {
+	s, err := m.openStream(ctx, addr, a.addr, func(s *stream, in *bufio.Reader, info *wire.ServerInfo) error {
 		if info.ID != id {
 			return fmt.Errorf("another server answers at %s", addr)
 		}
-		l := &login{mesh: n, attempt: a, addr: addr, tls: s.tls, word: word}
+		l := &login{mesh: m, attempt: a, addr: addr, tls: s.tls, word: word}
 		return l.exchange(s, in, info)
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err := n.addStream(s, nil); err != nil {
+	if err := m.addStream(s, nil); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -63,8 +63,8 @@ func (n *Mesh) dialStream(ctx context.Context, id, word string) (*stream, error)
 }
 
 // streamTarget derives from the route to a server how and where to dial it.
-func (n *Mesh) streamTarget(id string) (a *attempt, addr string, err error) {
-	routes := n.routes.to(id)
+func (m *Mesh) streamTarget(id string) (a *attempt, addr string, err error) {
+	routes := m.routes.to(id)
 	if len(routes) == 0 {
 		return nil, "", errNoRoute
 	}
@@ -78,7 +78,7 @@ func (n *Mesh) streamTarget(id string) (a *attempt, addr string, err error) {
 		return r.attempt, r.RemoteAddr(), nil // the name that was dialed may stand for several servers
 	}
 	a = &attempt{target: target{addr: r.hostport(), vouched: true}}
-	for _, t := range n.targets.all() {
+	for _, t := range m.targets.all() {
 		if t.id == id && t.url != nil {
 			a.url = t.url // it may have the password
 		}
@@ -109,7 +109,7 @@ func (l *login) exchange(out io.Writer, in *bufio.Reader, info *wire.ServerInfo)
 	switch proof, ok := strings.CutPrefix(line, "+OK "); {
 	case !ok:
 		return fmt.Errorf("it refused the stream: %.200q", strings.TrimSpace(line))
-	case l.expected != nil && !isCode(strings.TrimSpace(proof), l.expected):
+	case l.expected != nil && !equalMAC(strings.TrimSpace(proof), l.expected):
 		return errors.New("it has not proved that it knows the cluster password")
 	}
 	return nil
@@ -117,8 +117,8 @@ func (l *login) exchange(out io.Writer, in *bufio.Reader, info *wire.ServerInfo)
 
 // openStream connects to the cluster port at addr, starts TLS for the host:port certAddr, reads INFO and calls
 // handshake. All of that fails when ctx ends.
-func (n *Mesh) openStream(ctx context.Context, addr, certAddr string, handshake func(*stream, *bufio.Reader, *wire.ServerInfo) error) (s *stream, err error) {
-	nc, err := n.network.DialContext(ctx, "tcp", addr)
+func (m *Mesh) openStream(ctx context.Context, addr, certAddr string, handshake func(*stream, *bufio.Reader, *wire.ServerInfo) error) (s *stream, err error) {
+	nc, err := m.network.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
@@ -130,10 +130,10 @@ func (n *Mesh) openStream(ctx context.Context, addr, certAddr string, handshake 
 			nc.Close()
 		}
 	}()
-	s = &stream{Conn: nc, opts: &n.options().Cluster}
+	s = &stream{Conn: nc, opts: &m.options().Cluster}
 	if t := s.opts.TLS; t != nil {
 		nc.SetDeadline(time.Now().Add(t.HandshakeTimeout()))
-		if s.Conn, err = n.engine.ClientTLS(nc, t, n.dialConfig(t, certAddr)); err != nil {
+		if s.Conn, err = m.engine.ClientTLS(nc, t, m.dialConfig(t, certAddr)); err != nil {
 			return nil, fmt.Errorf("%s: %w", addr, err)
 		}
 		nc.SetDeadline(time.Time{})

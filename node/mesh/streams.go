@@ -44,14 +44,14 @@ func checkWord(word string) error {
 //
 // Each stream calls handle in a separate goroutine, after the peer has authenticated, and is closed when handle
 // returns. [Mesh.Close] closes all streams and waits for their handlers.
-func (n *Mesh) Handle(word string, handle func(nc net.Conn, peerID string)) error {
+func (m *Mesh) Handle(word string, handle func(nc net.Conn, peerID string)) error {
 	if err := checkWord(word); err != nil {
 		return fmt.Errorf("mesh: %w", err)
 	}
 	if handle == nil {
 		return fmt.Errorf("mesh: the handler of %s is nil", word)
 	}
-	if !n.streams.register(word, func(r *route, args string) (func(*stream), error) {
+	if !m.streams.register(word, func(r *route, args string) (func(*stream), error) {
 		return r.admitStream(word, args, handle)
 	}) {
 		return fmt.Errorf("mesh: %s already has a handler", word)
@@ -93,11 +93,11 @@ func (t *streams) lookup(word string) admitFunc {
 
 // addStream tracks an authenticated stream until it is closed, and starts its handler unless that is nil. It fails if
 // a shutdown or a reload during the handshake would have closed the stream.
-func (n *Mesh) addStream(s *stream, handler func()) error {
-	t := &n.streams
+func (m *Mesh) addStream(s *stream, handler func()) error {
+	t := &m.streams
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed || s.isRevoked(&n.options().Cluster) {
+	if t.closed || s.isRevoked(&m.options().Cluster) {
 		return net.ErrClosed
 	}
 	t.open[s] = true

@@ -25,8 +25,8 @@ import (
 )
 
 // handleEcho registers ECHO, which sends the peer's ID and then echoes.
-func handleEcho(n *Mesh) {
-	n.Handle("ECHO", func(nc net.Conn, peerID string) {
+func handleEcho(m *Mesh) {
+	m.Handle("ECHO", func(nc net.Conn, peerID string) {
 		io.WriteString(nc, peerID)
 		io.Copy(nc, nc)
 	})
@@ -75,14 +75,14 @@ func TestStreams(t *testing.T) {
 	} {
 		for _, network := range []Network{testNet, new(sockets)} {
 			t.Run(fmt.Sprintf("%s on %T", name, network), func(t *testing.T) {
-				a, b := startEchoPair(t, o, func(n *Mesh) { n.network = network })
+				a, b := startEchoPair(t, o, func(m *Mesh) { m.network = network })
 				text := strings.Repeat("0123456789", 100_000)
 				for _, c := range []*wiretest.Conn{dialEcho(t, a, b), dialEcho(t, b, a)} {
 					var writer sync.WaitGroup
 					writer.Go(func() { io.WriteString(c.Conn, text) })
 					c.Want(text)
 					writer.Wait()
-					if a.strangers.Shed(0) != nil || b.strangers.Shed(0) != nil {
+					if a.lobby.Shed(0) != nil || b.lobby.Shed(0) != nil {
 						t.Error("an authenticated stream is in the lobby")
 					}
 					c.Conn.Close()
@@ -94,11 +94,11 @@ func TestStreams(t *testing.T) {
 }
 
 // joinFake registers a route from a server with the given shoal extension in its INFO and the given cluster address.
-func joinFake(t *testing.T, n *Mesh, id, shoal, addr string) {
+func joinFake(t *testing.T, m *Mesh, id, shoal, addr string) {
 	t.Helper()
-	dialRoute(t, n, fmt.Sprintf(`CONNECT {"cluster":"C","user":"u","pass":"opensesame"}`+"\r\n"+
+	dialRoute(t, m, fmt.Sprintf(`CONNECT {"cluster":"C","user":"u","pass":"opensesame"}`+"\r\n"+
 		`INFO {"server_id":%q,"server_name":%[1]q,"cluster":"C","shoal":%s,"ip":"nats-route://%s/"}`+"\r\nPONG\r\n", id, shoal, addr))
-	wiretest.Eventually(t, "there is a route", func() bool { return n.routes.knows(id) })
+	wiretest.Eventually(t, "there is a route", func() bool { return m.routes.has(id) })
 }
 
 func TestStreamErrors(t *testing.T) {
@@ -124,8 +124,8 @@ func TestStreamErrors(t *testing.T) {
 // TestStreamImpostor checks that Dial accepts only a listener that proves the password, and never reveals it.
 func TestStreamImpostor(t *testing.T) {
 	const genuine = `INFO {"server_id":"X","auth_required":true,"shoal":{"proto":5,"nonce":"00"}}` + "\r\n"
-	n, f := startPeer(t, "n", secretCluster(), nil), newFake(t)
-	joinFake(t, n, "X", `{"proto":5}`, f.addr())
+	m, f := startPeer(t, "n", secretCluster(), nil), newFake(t)
+	joinFake(t, m, "X", `{"proto":5}`, f.addr())
 	for _, tt := range []struct{ send, want string }{
 		{genuine + "+OK \r\n", "has not proved"},
 		{genuine + "+OK " + strings.Repeat("00", 32) + "\r\n", "has not proved"},
@@ -136,7 +136,7 @@ func TestStreamImpostor(t *testing.T) {
 	} {
 		var dialer sync.WaitGroup
 		dialer.Go(func() {
-			_, err := n.Dial(t.Context(), "X", "ECHO")
+			_, err := m.Dial(t.Context(), "X", "ECHO")
 			wantError(t, err, tt.want)
 		})
 		if got := f.serve(tt.send, nil); strings.Contains(got, "opensesame") {
@@ -146,7 +146,7 @@ func TestStreamImpostor(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
-	if _, err := n.Dial(ctx, "X", "ECHO"); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := m.Dial(ctx, "X", "ECHO"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a silent listener: %v", err)
 	}
 }
@@ -169,7 +169,7 @@ func (l bytewiseListener) Accept() (net.Conn, error) {
 func TestFirstLineInPieces(t *testing.T) {
 	o := secretCluster()
 	o.GossipProfile = membership.Local
-	a, b := startEchoPair(t, o, func(n *Mesh) { n.network = bytewise{testNet} })
+	a, b := startEchoPair(t, o, func(m *Mesh) { m.network = bytewise{testNet} })
 	waitForMembers(t, []*Mesh{a, b})
 	dialEcho(t, a, b)
 }
@@ -190,14 +190,14 @@ func TestStreamFirstLines(t *testing.T) {
 		{"old gossip", "", "GOSSIP 1\r\n", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			n := startPeer(t, "n", secretCluster(), nil, handleEcho)
-			nc, err := testNet.DialContext(t.Context(), "tcp", n.Addr().String())
+			m := startPeer(t, "n", secretCluster(), nil, handleEcho)
+			nc, err := testNet.DialContext(t.Context(), "tcp", m.Addr().String())
 			p := wrap(t, nc, err)
 			info, err := readInfo(p.Reader, "", false)
 			if err != nil {
 				t.Fatal(err)
 			}
-			ours, theirs := proofs(keyFor(tt.word, testKey()), info.Shoal.Nonce, "d", n.id, "D", "C", "")
+			ours, theirs := proofs(keyFor(tt.word, testKey()), info.Shoal.Nonce, "d", m.id, "D", "C", "")
 			p.Send(strings.Replace(tt.send, "PROOF", hex.EncodeToString(ours), 1))
 			p.Want(strings.Replace(tt.want, "PROOF", hex.EncodeToString(theirs), 1))
 			if tt.name != "genuine" {
@@ -209,10 +209,10 @@ func TestStreamFirstLines(t *testing.T) {
 }
 
 func TestIncompleteFirstLine(t *testing.T) {
-	n := startPeer(t, "n", secretCluster(), nil, handleEcho, func(n *Mesh) { n.strangers.Max = 1 })
-	evicted := dialRoute(t, n, "ECHO 1 {")
-	reload(t, n, func(o *Options) { o.AuthTimeout = 50 * time.Millisecond })
-	late := dialRoute(t, n, "ECH")
+	m := startPeer(t, "n", secretCluster(), nil, handleEcho, func(m *Mesh) { m.lobby.Max = 1 })
+	evicted := dialRoute(t, m, "ECHO 1 {")
+	reload(t, m, func(o *Options) { o.AuthTimeout = 50 * time.Millisecond })
+	late := dialRoute(t, m, "ECH")
 	wantClosed(t, evicted)
 	late.WantEnd("-ERR 'Authentication Timeout'\r\n")
 }
@@ -258,7 +258,7 @@ func TestReloadClosesStreams(t *testing.T) {
 func TestCloseWaitsForHandlers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
-		a, b := startEchoPair(t, ClusterOptions{}, func(n *Mesh) { n.network = network })
+		a, b := startEchoPair(t, ClusterOptions{}, func(m *Mesh) { m.network = network })
 		var returned atomic.Bool
 		a.Handle("SLOW", func(nc net.Conn, _ string) {
 			io.Copy(io.Discard, nc)

@@ -10,97 +10,46 @@ import (
 	"time"
 )
 
-// targetState is what the node is doing about a route to a peer.
-type targetState string
-
-const (
-	targetWaiting   targetState = "waiting"   // for the time of the next attempt
-	targetDialing   targetState = "dialing"   // or in the handshake
-	targetConnected targetState = "connected" // whoever of the two has dialled
-	targetSelf      targetState = "self"      // the address is the node's own
-)
-
-// Back-off of attempts to connect, doubled from one to the next, with a fifth of jitter.
-const (
-	minBackoff           = 100 * time.Millisecond
-	maxConfiguredBackoff = 2 * time.Second
-	maxLearnedBackoff    = 30 * time.Second
-	// courtesy is how long a peer that was accepted is left to dial again after its route is lost.
-	courtesy = time.Second
-	// learnedMemory is how long a peer is looked for that was only learned about, or that a name led to: that
-	// may lead elsewhere by now.
-	learnedMemory = time.Hour
-)
-
-// target is an address that the node wants a route to. Its fields belong to [targets].
-type target struct {
-	addr       string   // host:port
-	url        *url.URL // with the credentials, for a configured peer
-	configured bool     // rather than learned about
-	found      bool     // configured because a name of join led there
-	foreign    bool     // a peer says that it is no shoal node and wants the password
-	vouched    bool     // a peer has told of it, not only gossip
-	mode       int      // gossip mode under which it was learned about
-	id         string   // of the server there, if known
-	state      targetState
-	tries      int  // attempts ever
-	attempts   int  // failed since the last success
-	passedOver bool // the last one because the peer has preferred another connection
-	next       time.Time
-	lost       time.Time // since when there is no route
-	proposed   time.Time // since when gossip knows it to be alive, as of the last attempt
-	stop       func()    // ends the attempt, nil if it is none or beyond that
-	again      bool      // the next attempt is due as soon as this one ends
-}
-
-// attempt is a target to dial, as it was when that was decided.
-type attempt struct {
-	target
-	of        *target
-	pooled    bool // there is a connection, but its pool is not full
-	poolIndex int  // of the connection in the pool
-}
-
-// targets are the addresses that the node wants a route to, and what has become of it. It decides who is
-// to be dialled when; it does not dial, and it is told the time.
+// targets holds the addresses that the mesh wants a route to, and decides when each is dialed. It uses
+// neither sockets nor the clock.
 type targets struct {
-	wake func() // called, without lock, when due may have something new to say
+	wake func() // called without the lock when the result of takeDue may have changed
 
 	mu      sync.Mutex // guards the rest
-	retries int        // of learned peers; 0 is no limit
+	retries int        // the limit for discovered peers; 0 is none
 	byAddr  map[string]*target
 	routed  map[string]bool      // IDs with a registered route
-	gone    map[string]time.Time // IDs of servers that have said that they stop, and when
+	stopped map[string]time.Time // when servers said goodbye, by ID
 }
 
 func (t *targets) init(retries int, wake func()) {
 	t.retries, t.wake = retries, wake
-	t.byAddr, t.routed, t.gone = make(map[string]*target), make(map[string]bool), make(map[string]time.Time)
+	t.byAddr, t.routed, t.stopped = make(map[string]*target), make(map[string]bool), make(map[string]time.Time)
 }
 
-// configure adds a peer that is dialled for ever.
-func (t *targets) configure(u *url.URL) {
+// addConfigured adds an address that is dialed forever.
+func (t *targets) addConfigured(u *url.URL) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.given(u).found = false
+	t.configured(u).resolved = false
 }
 
-// find adds a peer that a name of join leads to now. Unless it is configured otherwise, it is dialled as long
-// as that may still be so. It reports whether the peer is new.
-func (t *targets) find(u *url.URL, now time.Time) bool {
+// addResolved adds an address that a seed resolves to. It expires unless it is also configured. addResolved
+// reports whether the address is new.
+func (t *targets) addResolved(u *url.URL, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before := t.byAddr[routeAddress(u)]
-	if before != nil && before.configured && !before.found {
+	if before != nil && before.configured && !before.resolved {
 		return false
 	}
-	p := t.given(u)
-	p.found, p.lost = true, now
+	p := t.configured(u)
+	p.resolved, p.lost = true, now
 	return before == nil
 }
 
-// given returns the target of a configured peer. The caller holds mu.
-func (t *targets) given(u *url.URL) *target {
+// configured returns the target for u, which it creates or marks as configured. The caller holds mu.
+func (t *targets) configured(u *url.URL) *target {
 	addr := routeAddress(u)
 	p := t.byAddr[addr]
 	if p == nil {
@@ -111,7 +60,7 @@ func (t *targets) given(u *url.URL) *target {
 	return p
 }
 
-// unconfigure has an address be one that was only learned about.
+// unconfigure turns a configured address into a discovered one, or deletes it if no server is known there.
 func (t *targets) unconfigure(addr string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -125,23 +74,23 @@ func (t *targets) unconfigure(addr string) {
 	}
 }
 
-// limit changes how often learned peers are tried again; 0 is no limit.
-func (t *targets) limit(retries int) {
+// setRetries sets the retry limit for discovered peers; 0 is none.
+func (t *targets) setRetries(retries int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.retries = retries
 }
 
-// learn notes that the server with that ID is said to be at addr, unless it has stopped; foreign is as in
-// [target].
-func (t *targets) learn(now time.Time, id, addr string, mode int, foreign bool) {
-	t.note(now, id, addr, mode, foreign, true)
+// addHeard adds an address that a peer announced, unless the server has stopped. See [target] for mode and
+// foreign.
+func (t *targets) addHeard(now time.Time, id, addr string, mode int, foreign bool) {
+	t.addDiscovered(now, id, addr, mode, foreign, true)
 }
 
-// note is learn for an address of which a peer has told, or only gossip.
-func (t *targets) note(now time.Time, id, addr string, mode int, foreign, vouched bool) {
+// addDiscovered adds an address from a peer if vouched is true, and otherwise from gossip.
+func (t *targets) addDiscovered(now time.Time, id, addr string, mode int, foreign, vouched bool) {
 	t.mu.Lock()
-	if t.hasStopped(id) {
+	if t.hasStoppedLocked(id) {
 		t.mu.Unlock()
 		return
 	}
@@ -151,8 +100,8 @@ func (t *targets) note(now time.Time, id, addr string, mode int, foreign, vouche
 		t.byAddr[addr] = p
 	}
 	if p.id != id {
-		// Another server was started there: what was before it does not count.
-		p.id, p.attempts, p.next, p.lost = id, 0, now, now
+		// A new server has this address, so the backoff starts over.
+		p.id, p.failures, p.next, p.lost = id, 0, now, now
 		p.vouched = false
 	}
 	p.vouched = p.vouched || vouched
@@ -161,7 +110,7 @@ func (t *targets) note(now time.Time, id, addr string, mode int, foreign, vouche
 	}
 	p.foreign = foreign
 	if t.routed[id] {
-		p.reached()
+		p.markConnected()
 	} else if p.state == targetConnected {
 		p.state = targetWaiting
 	}
@@ -169,39 +118,38 @@ func (t *targets) note(now time.Time, id, addr string, mode int, foreign, vouche
 	t.wake()
 }
 
-// propose is learn for a server that gossip knows to be alive since then: if it has come back, the
-// waiting time of attempts before that does not count, nor that of one under way, whose packets may be
-// sent again only in some seconds.
-func (t *targets) propose(now time.Time, id, addr string, since time.Time) {
+// addMember adds the address of a member that is alive since the given time. If the member has just returned,
+// it resets the backoff. It also restarts a running retry, because TCP may not retransmit for seconds.
+func (t *targets) addMember(now time.Time, id, addr string, since time.Time) {
 	t.mu.Lock()
 	p := t.byAddr[addr]
 	known := p != nil && p.id == id
-	if known && p.stop != nil && p.attempts > 0 && !p.proposed.Equal(since) {
-		p.proposed, p.again = since, true
-		p.stop()
+	if known && p.cancel != nil && p.failures > 0 && !p.aliveSince.Equal(since) {
+		p.aliveSince, p.retryNow = since, true
+		p.cancel()
 	}
-	if t.hasStopped(id) || known && (p.state != targetWaiting || p.proposed.Equal(since)) {
+	if t.hasStoppedLocked(id) || known && (p.state != targetWaiting || p.aliveSince.Equal(since)) {
 		t.mu.Unlock()
 		return
 	}
 	if known {
-		p.proposed, p.attempts, p.next = since, 0, now
+		p.aliveSince, p.failures, p.next = since, 0, now
 	}
 	t.mu.Unlock()
 	if known {
 		t.wake()
 		return
 	}
-	t.note(now, id, addr, gossipDefault, false, false)
+	t.addDiscovered(now, id, addr, gossipDefault, false, false)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p := t.byAddr[addr]; p != nil {
-		p.proposed = since
+		p.aliveSince = since
 	}
 }
 
-// left forgets a server that has said that it leaves, unless it is configured.
-func (t *targets) left(id string) {
+// removeDiscovered deletes the addresses of a server that has left, except configured ones.
+func (t *targets) removeDiscovered(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for addr, p := range t.byAddr {
@@ -211,30 +159,30 @@ func (t *targets) left(id string) {
 	}
 }
 
-// stops notes that a server has said that it is about to stop. It does not come back under this ID, so news
-// of it that are late, and connections that were begun before, do not count any more.
-func (t *targets) stops(now time.Time, id string) {
+// markStopped records a server's goodbye. Its ID never returns, so late announcements and pending handshakes
+// are ignored.
+func (t *targets) markStopped(now time.Time, id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.gone, func(_ string, since time.Time) bool { return now.Sub(since) > learnedMemory })
-	t.gone[id] = now
+	maps.DeleteFunc(t.stopped, func(_ string, since time.Time) bool { return now.Sub(since) > discoveredExpiry })
+	t.stopped[id] = now
 }
 
-// stopped reports whether a server has said that it stops.
-func (t *targets) stopped(id string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.hasStopped(id)
-}
-
-// hasStopped is stopped for who holds the lock.
+// hasStopped reports whether a server has said goodbye.
 func (t *targets) hasStopped(id string) bool {
-	_, ok := t.gone[id]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.hasStoppedLocked(id)
+}
+
+// hasStoppedLocked is hasStopped for a caller that holds the lock.
+func (t *targets) hasStoppedLocked(id string) bool {
+	_, ok := t.stopped[id]
 	return ok
 }
 
-// pending reports whether a configured peer with that ID is about to be dialled.
-func (t *targets) pending(id string) bool {
+// isPending reports whether a configured peer with that ID is being dialed or will be.
+func (t *targets) isPending(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.byAddr {
@@ -245,21 +193,16 @@ func (t *targets) pending(id string) bool {
 	return false
 }
 
-// dials notes how the attempt to connect to p is ended, or, if stop is nil, that it is over.
-func (t *targets) dials(p *target, stop func()) {
+// setCancel stores the function that cancels the running dial, or nil when the dial is over.
+func (t *targets) setCancel(p *target, stop func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p.stop = stop
+	p.cancel = stop
 }
 
-// reached notes that there is a route.
-func (p *target) reached() {
-	p.state, p.attempts, p.passedOver, p.again = targetConnected, 0, false, false
-}
-
-// due returns the peers that are to be dialled now, and marks them so. next is when to ask again, or
-// zero if only an event can change the answer.
-func (t *targets) due(now time.Time) (list []attempt, next time.Time) {
+// takeDue returns the attempts that are due, and marks their targets as dialing. next is the time of the next
+// attempt, or zero if none is scheduled.
+func (t *targets) takeDue(now time.Time) (list []attempt, next time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	dialing := make(map[string]bool) // one address of a server is enough
@@ -272,7 +215,7 @@ func (t *targets) due(now time.Time) (list []attempt, next time.Time) {
 		if p.state != targetWaiting {
 			continue
 		}
-		if t.forget(p, now) {
+		if t.isExpired(p, now) {
 			delete(t.byAddr, addr)
 			continue
 		}
@@ -287,10 +230,10 @@ func (t *targets) due(now time.Time) (list []attempt, next time.Time) {
 			dialing[p.id] = true
 		}
 		p.state = targetDialing
-		p.tries++
-		a := attempt{target: *p, of: p}
+		p.attempts++
+		a := attempt{target: *p, entry: p}
 		if p.configured {
-			// Whoever is told of this node by it should tell others.
+			// A configured peer should announce this server to the others.
 			a.mode = gossipDefault
 		}
 		list = append(list, a)
@@ -298,7 +241,7 @@ func (t *targets) due(now time.Time) (list []attempt, next time.Time) {
 	return list, next
 }
 
-// earlier returns the earlier of two times, of which the zero time is none.
+// earlier returns the earlier of two times. It ignores a zero time.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -306,48 +249,36 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// forget reports whether there is no hope for a peer that is not configured as such.
-func (t *targets) forget(p *target, now time.Time) bool {
+// isExpired reports whether a discovered or resolved address should be dropped.
+func (t *targets) isExpired(p *target, now time.Time) bool {
 	if p.configured {
-		return p.found && now.Sub(p.lost) > learnedMemory
+		return p.resolved && now.Sub(p.lost) > discoveredExpiry
 	}
-	return t.retries > 0 && p.attempts > t.retries || now.Sub(p.lost) > learnedMemory
+	return t.retries > 0 && p.failures > t.retries || now.Sub(p.lost) > discoveredExpiry
 }
 
-// failed notes that an attempt to reach p has failed, and returns how many have, and the ID of the server that was
-// there last. It may be that the peer has passed over the connection in favour of another one.
-func (t *targets) failed(p *target, passedOver bool, now time.Time) (id string, attempts int) {
+// markFailed records a failed attempt and schedules the next. It returns the last known server ID and the
+// number of failures. notChosen is true if the peer may have chosen another connection.
+func (t *targets) markFailed(p *target, notChosen bool, now time.Time) (id string, attempts int) {
 	t.mu.Lock()
 	if p.state == targetDialing {
-		p.passedOver = passedOver
-		p.attempts++
+		p.notChosen = notChosen
+		p.failures++
 		p.state = targetWaiting
 		p.next = now.Add(p.backoff())
-		if p.again {
-			p.again, p.attempts, p.next = false, 0, now
+		if p.retryNow {
+			p.retryNow, p.failures, p.next = false, 0, now
 		}
 	}
-	id, attempts = p.id, p.attempts
+	id, attempts = p.id, p.failures
 	t.mu.Unlock()
 	t.wake()
 	return id, attempts
 }
 
-func (p *target) backoff() time.Duration {
-	most := maxLearnedBackoff
-	if p.configured {
-		most = maxConfiguredBackoff
-	}
-	d := most
-	if p.attempts < 16 {
-		d = min(most, minBackoff<<max(p.attempts-1, 0))
-	}
-	return d + rand.N(d/5)
-}
-
-// isSelf notes that the node has dialled itself. A name may stand for other servers as well, so it
-// is tried again from time to time.
-func (t *targets) isSelf(p *target, final bool, now time.Time) {
+// markSelf records that the server has dialed itself. Unless final is true, the name also stands for other
+// servers and is dialed again.
+func (t *targets) markSelf(p *target, final bool, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p.state = targetSelf
@@ -356,47 +287,47 @@ func (t *targets) isSelf(p *target, final bool, now time.Time) {
 	}
 }
 
-// identified notes which server answers at p. It reports whether there is a route to it already, in
-// which case the attempt is over.
-func (t *targets) identified(p *target, id string) (routed bool) {
+// identify records which server answers at p. It reports whether that server already has a route, which ends
+// the attempt.
+func (t *targets) identify(p *target, id string) (routed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p.id = id
 	if t.routed[id] {
-		p.reached()
+		p.markConnected()
 		return true
 	}
 	return false
 }
 
-// connected notes that a route to the server with that ID is registered.
-func (t *targets) connected(id string) {
+// markConnected records that a route to the server is registered.
+func (t *targets) markConnected(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.routed[id] = true
 	for _, p := range t.byAddr {
 		if p.id == id {
-			p.reached()
+			p.markConnected()
 		}
 	}
 }
 
-// disconnected notes that the route to a server is lost. One that has said that it leaves is
-// forgotten unless it is configured.
-func (t *targets) disconnected(id string, now time.Time, solicited, left bool) {
+// markDisconnected schedules a new attempt after a route is lost. It drops the discovered addresses of a
+// server that has left.
+func (t *targets) markDisconnected(id string, now time.Time, solicited, left bool) {
 	t.mu.Lock()
 	delete(t.routed, id)
-	left = left || t.hasStopped(id)
+	left = left || t.hasStoppedLocked(id)
 	for addr, p := range t.byAddr {
 		switch {
 		case p.id != id:
 		case left && !p.configured:
 			delete(t.byAddr, addr)
 		case p.state == targetConnected:
-			p.state, p.attempts, p.lost = targetWaiting, 0, now
+			p.state, p.failures, p.lost = targetWaiting, 0, now
 			wait := minBackoff
 			if !solicited && !p.configured {
-				wait = courtesy
+				wait = maxRedialDelay
 			}
 			p.next = now.Add(rand.N(wait))
 		}
@@ -405,16 +336,15 @@ func (t *targets) disconnected(id string, now time.Time, solicited, left bool) {
 	t.wake()
 }
 
-// settled reports whether every configured or learned peer has been tried: it has a route, or an
-// attempt has failed. A connection that was passed over is no failure yet, for the other one may
-// just be about to become the route.
-func (t *targets) settled() bool {
+// allTried reports whether every target has a route or a failed attempt. The first two attempts that the peer
+// did not choose do not count, because the other connection may be about to register.
+func (t *targets) allTried() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.byAddr {
-		tried := p.attempts > 0
-		if p.passedOver {
-			tried = p.attempts > 2
+		tried := p.failures > 0
+		if p.notChosen {
+			tried = p.failures > 2
 		}
 		if !tried && (p.state == targetWaiting || p.state == targetDialing) {
 			return false
@@ -423,16 +353,15 @@ func (t *targets) settled() bool {
 	return true
 }
 
-// unanswered reports whether nobody has answered at any configured address that is not the node's own, and there is
-// one.
-func (t *targets) unanswered() bool {
+// allFailing reports whether other servers are configured and the last attempt for each has failed.
+func (t *targets) allFailing() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	some := false
 	for _, p := range t.byAddr {
 		switch {
 		case !p.configured || p.state == targetSelf:
-		case p.attempts == 0:
+		case p.failures == 0:
 			return false
 		default:
 			some = true
@@ -441,7 +370,7 @@ func (t *targets) unanswered() bool {
 	return some
 }
 
-// all returns a copy of every target, by address.
+// all returns a copy of every target, sorted by address.
 func (t *targets) all() []target {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// witnesses is how many peers are asked whether they have a route to a server that does not answer this node, and
-	// witnessTime how long they may take.
-	witnesses   = 3
-	witnessTime = 500 * time.Millisecond
+	// Up to maxWitnesses peers are asked whether they have a route to a silent server. They must respond
+	// within witnessTimeout.
+	maxWitnesses   = 3
+	witnessTimeout = 500 * time.Millisecond
 )
 
-// verbFigures requests the statistics of a server. The built-in response is a routeList. Package monitor replaces
+// figuresCommand requests the statistics of a server. The built-in response is a routeList. Package monitor replaces
 // it with a response that has more fields.
-const verbFigures = "figures"
+const figuresCommand = "figures"
 
-// routeList is the part of the response to verbFigures that every node provides.
+// routeList is the part of the response to figuresCommand that every server provides.
 type routeList struct {
 	Routes []routeEnd `json:"routes"`
 }
@@ -28,27 +28,27 @@ type routeEnd struct {
 	To string `json:"to"` // server ID
 }
 
-// answerRoutes lists the peers that this node has a route to.
-func (n *Mesh) answerRoutes(context.Context, string, json.RawMessage) (any, error) {
+// listRoutes lists the peers that this node has a route to.
+func (m *Mesh) listRoutes(context.Context, string, json.RawMessage) (any, error) {
 	list := routeList{Routes: []routeEnd{}}
-	for _, r := range n.routes.list() {
+	for _, r := range m.routes.perPeer() {
 		list.Routes = append(list.Routes, routeEnd{r.peer().ID})
 	}
 	return list, nil
 }
 
-// isReached reports whether one of some peers has a route to the server with that ID.
-func (n *Mesh) isReached(ctx context.Context, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, witnessTime)
+// isReachedByPeers reports whether any of a few random peers has a route to the given server.
+func (m *Mesh) isReachedByPeers(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
-	peers := slices.DeleteFunc(n.routes.list(), func(r *route) bool { return !isShoal(r.peer()) || r.peer().ID == id })
+	peers := slices.DeleteFunc(m.routes.perPeer(), func(r *route) bool { return !isShoal(r.peer()) || r.peer().ID == id })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	peers = peers[:min(len(peers), witnesses)]
+	peers = peers[:min(len(peers), maxWitnesses)]
 	answers := make(chan bool, len(peers))
 	for _, r := range peers {
 		go func() {
 			var f routeList
-			err := n.Request(ctx, r.peer().ID, verbFigures, struct{}{}, &f)
+			err := m.Request(ctx, r.peer().ID, figuresCommand, struct{}{}, &f)
 			answers <- err == nil && slices.Contains(f.Routes, routeEnd{id})
 		}()
 	}
@@ -59,12 +59,12 @@ func (n *Mesh) isReached(ctx context.Context, id string) bool {
 	return reached
 }
 
-// heardSince reports whether a server has been heard since then. If not, it is asked for a sign of life.
-func (m *members) heardSince(id string, since time.Time) bool {
-	if c := m.cluster.Load(); id == m.mesh.id || c.LastResponse(id).After(since) {
+// checkAlive reports whether a server has sent anything after since. If not, it pings the server.
+func (g *members) checkAlive(id string, since time.Time) bool {
+	if c := g.cluster.Load(); id == g.mesh.id || c.LastResponse(id).After(since) {
 		return true
 	}
-	for _, r := range m.mesh.routes.to(id) {
+	for _, r := range g.mesh.routes.to(id) {
 		if time.Unix(0, r.State().LastInput).After(since) {
 			return true
 		}
@@ -73,9 +73,9 @@ func (m *members) heardSince(id string, since time.Time) bool {
 	return false
 }
 
-// lost has gossip find out whether a server lives that there is no route to any more.
-func (m *members) lost(id string) {
-	if c := m.cluster.Load(); c != nil {
+// checkMember asks gossip to probe a server whose route was lost.
+func (g *members) checkMember(id string) {
+	if c := g.cluster.Load(); c != nil {
 		c.Check(id)
 	}
 }

@@ -26,11 +26,11 @@ var contained = []string{
 	// from the socket to an operation
 	"transport/read.go", "transport/inbound.go", "transport/socket.go", "transport/pollable.go", "transport/tlsstream.go", "transport/websocket.go",
 	"transport/codec.go", "transport/tls.go", "transport/close.go", "pubsub/reader.go", "mesh/compression.go", "pubsub/teardown.go",
-	"clients/proxyprotocol.go", "clients/tls.go", "mesh/routetls.go", "clients/accept.go", "pubsub/panics.go",
+	"clients/proxyprotocol.go", "clients/tls.go", "mesh/tls.go", "clients/accept.go", "pubsub/panics.go",
 	// executing it
 	"pubsub/client.go", "pubsub/deliver.go", "pubsub/route.go", "clients/client.go", "clients/browser.go",
 	"mesh/route.go", "mesh/handshake.go", "mesh/challenge.go", "mesh/duplicate.go", "mesh/names.go",
-	"mesh/streamaccept.go", "mesh/credentials.go", "mesh/gossip.go", "pubsub/remote.go",
+	"mesh/streamaccept.go", "mesh/credentials.go", "mesh/announce.go", "mesh/info.go", "pubsub/remote.go",
 	"pubsub/publish.go", "pubsub/jetstreampush.go", "pubsub/forward.go", "accountconf/compile.go", "accountconf/mapping.go", "pubsub/userinfo.go", "pubsub/requestinfo.go",
 	"msgtrace/trace.go", "msgtrace/report.go", "pubsub/tracepublish.go", "pubsub/tracedeliver.go", "msgtrace/parent.go",
 	// finding the receivers of a message

@@ -7,7 +7,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestDrainingWithoutGossip checks that a node which drains is second choice, and then not any more.
+// TestDrainingWithoutGossip checks that a peer is penalized only while it drains.
 func TestDrainingWithoutGossip(t *testing.T) {
 	t.Parallel()
 	nodes := startMesh(t, 2)
@@ -20,30 +20,30 @@ func TestDrainingWithoutGossip(t *testing.T) {
 	wiretest.Eventually(t, "it is chosen again", func() bool { return r.State().Penalties == 0 })
 }
 
-// A peer that does not answer is closed after the number of PINGs for routes, which a reload may change.
+// TestRoutePings checks that a silent route ends after MaxPingsOut pings, a limit that a reload can change.
 func TestRoutePings(t *testing.T) {
 	t.Parallel()
-	n := startPeer(t, "n", ClusterOptions{Name: "C", PingInterval: time.Hour, MaxPingsOut: 3}, nil)
-	p := joinRoute(t, n, "X")
-	r := n.routes.registered()[0]
+	m := startPeer(t, "n", ClusterOptions{Name: "C", PingInterval: time.Hour, MaxPingsOut: 3}, nil)
+	p := joinRoute(t, m, "X")
+	r := m.routes.registered()[0]
 	for range 2 {
 		r.checkPing(time.Now())
 		p.Want("PING\r\n")
 	}
-	reload(t, n, func(o *Options) { o.Cluster.MaxPingsOut = 2 })
+	reload(t, m, func(o *Options) { o.Cluster.MaxPingsOut = 2 })
 	r.checkPing(time.Now().Add(2 * time.Hour)) // nothing has come for so long
 	p.WantEnd("-ERR 'Stale Connection'\r\n")
 }
 
-// TestProbe has a route be probed by several who give it different times.
+// TestProbe runs overlapping probes with different timeouts.
 func TestProbe(t *testing.T) {
 	t.Parallel()
-	n := startLone(t)
-	p := joinRoute(t, n, "X")
-	r := n.routes.registered()[0]
+	m := startLone(t)
+	p := joinRoute(t, m, "X")
+	r := m.routes.registered()[0]
 	r.probe(time.Hour)
 	p.Want("PING\r\n")
-	r.probe(2 * time.Hour) // the earlier end counts, and one PING is enough
+	r.probe(2 * time.Hour) // keeps the earlier deadline and sends no second PING
 	began := time.Now()
 	if at := r.checkProbe(began); at.IsZero() || at.After(began.Add(time.Hour)) {
 		t.Errorf("the route may take until %v", at)
@@ -56,6 +56,6 @@ func TestProbe(t *testing.T) {
 	r.probe(time.Hour)
 	p.Want("PING\r\n")
 	r.probe(time.Millisecond)
-	r.checkProbe(began.Add(time.Hour)) // until then it has the benefit of having said something just now
+	r.checkProbe(began.Add(time.Hour)) // before that, the recent input counts as progress
 	p.WantEnd("-ERR 'Stale Connection'\r\n")
 }

@@ -17,24 +17,24 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// echo is a verb for tests.
-func echo(n *Mesh) {
-	n.asks.verbs["echo"] = verb{answer: func(_ context.Context, from string, body json.RawMessage) (any, error) {
+// echo registers the test commands.
+func echo(m *Mesh) {
+	m.requests.commands["echo"] = command{handle: func(_ context.Context, from string, body json.RawMessage) (any, error) {
 		var text string
 		if err := json.Unmarshal(body, &text); err != nil {
 			return nil, err
 		}
 		return from + ": " + text, nil
 	}}
-	n.asks.verbs["change"] = verb{changes: true, answer: func(context.Context, string, json.RawMessage) (any, error) {
+	m.requests.commands["change"] = command{mutates: true, handle: func(context.Context, string, json.RawMessage) (any, error) {
 		return "changed", nil
 	}}
-	n.asks.verbs["refuse"] = verb{answer: func(context.Context, string, json.RawMessage) (any, error) {
+	m.requests.commands["refuse"] = command{handle: func(context.Context, string, json.RawMessage) (any, error) {
 		return nil, errors.New("not today")
 	}}
 }
 
-func TestAsk(t *testing.T) {
+func TestRequest(t *testing.T) {
 	t.Parallel()
 	nodes := startMesh(t, 3, echo)
 	for _, from := range nodes {
@@ -51,22 +51,22 @@ func TestAsk(t *testing.T) {
 		t.Errorf("refuse: %v", err)
 	}
 	if err := a.Request(t.Context(), b.id, "dance", nil, nil); !errors.As(err, &answered) || !strings.Contains(answered.Text, "dance") {
-		t.Errorf("an unknown verb: %v", err)
+		t.Errorf("an unknown command: %v", err)
 	}
-	if err := a.Request(t.Context(), b.id, "echo", strings.Repeat("x", longestQuestion), nil); err == nil {
-		t.Error("a long question was sent")
+	if err := a.Request(t.Context(), b.id, "echo", strings.Repeat("x", maxRequestSize), nil); err == nil {
+		t.Error("an oversized request was sent")
 	}
 	if err := a.Request(t.Context(), "NOBODY", "echo", "hi", nil); !errors.Is(err, errNoRoute) {
 		t.Errorf("nobody: %v", err)
 	}
 }
 
-// TestAskBusy floods a node with questions that take long.
-func TestAskBusy(t *testing.T) {
+// TestRequestBusy floods a server with slow requests.
+func TestRequestBusy(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
-	slow := func(n *Mesh) {
-		n.asks.verbs["slow"] = verb{answer: func(ctx context.Context, _ string, _ json.RawMessage) (any, error) {
+	slow := func(m *Mesh) {
+		m.requests.commands["slow"] = command{handle: func(ctx context.Context, _ string, _ json.RawMessage) (any, error) {
 			select {
 			case <-release:
 			case <-ctx.Done():
@@ -78,7 +78,7 @@ func TestAskBusy(t *testing.T) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	busy, done := 0, 0
-	for range 3 * answersAtOnce {
+	for range 3 * maxHandlers {
 		wg.Go(func() {
 			err := nodes[0].Request(t.Context(), nodes[1].id, "slow", nil, nil)
 			mu.Lock()
@@ -95,20 +95,20 @@ func TestAskBusy(t *testing.T) {
 	wiretest.Eventually(t, "the others are turned away", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
-		return busy == 2*answersAtOnce
+		return busy == 2*maxHandlers
 	})
 	close(release)
 	wg.Wait()
-	if done != answersAtOnce {
+	if done != maxHandlers {
 		t.Errorf("%d were answered", done)
 	}
 }
 
-// TestAskWithoutAnswer asks a node that has stopped to answer.
-func TestAskWithoutAnswer(t *testing.T) {
+// TestRequestTimeout sends a request whose handler never responds.
+func TestRequestTimeout(t *testing.T) {
 	t.Parallel()
-	mute := func(n *Mesh) {
-		n.asks.verbs["mute"] = verb{answer: func(ctx context.Context, _ string, _ json.RawMessage) (any, error) {
+	mute := func(m *Mesh) {
+		m.requests.commands["mute"] = command{handle: func(ctx context.Context, _ string, _ json.RawMessage) (any, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}}
@@ -119,60 +119,60 @@ func TestAskWithoutAnswer(t *testing.T) {
 	if err := nodes[0].Request(ctx, nodes[1].id, "mute", nil, nil); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
-	nodes[0].asks.mu.Lock()
-	defer nodes[0].asks.mu.Unlock()
-	if n := len(nodes[0].asks.waiting); n != 0 {
-		t.Errorf("%d answers are still waited for", n)
+	nodes[0].requests.mu.Lock()
+	defer nodes[0].requests.mu.Unlock()
+	if n := len(nodes[0].requests.pending); n != 0 {
+		t.Errorf("%d requests are still pending", n)
 	}
 }
 
-// TestAskOnlyPeers has somebody ask who is no shoal node, and clients look on.
-func TestAskOnlyPeers(t *testing.T) {
+// TestRequestOnlyShoalPeers checks that requests are closed to a nats-server and invisible to clients.
+func TestRequestOnlyShoalPeers(t *testing.T) {
 	t.Parallel()
-	n := startPeer(t, "n", ClusterOptions{}, nil, echo)
-	spy := dial(t, n, wiretest.ConnectQuiet+"SUB > 1\r\n")
+	m := startPeer(t, "n", ClusterOptions{}, nil, echo)
+	spy := dial(t, m, wiretest.ConnectQuiet+"SUB > 1\r\n")
 	spy.Sync()
 	for _, shoal := range []bool{false, true} {
 		id := fmt.Sprintf("N%055d", len(t.Name()))
-		r := dialRoute(t, n, "")
+		r := dialRoute(t, m, "")
 		info := wire.ServerInfo{ID: id, Name: "x" + fmt.Sprint(shoal), Headers: true, Cluster: "c", ClusterDynamic: true}
 		connect := `CONNECT {"verbose":false,"headers":true,"cluster":"c","cluster_dynamic":true}` + "\r\n"
 		if shoal {
-			info.Shoal = &wire.ShoalInfo{Proto: askProto}
+			info.Shoal = &wire.ShoalInfo{Proto: requestProto}
 			connect = `CONNECT {"verbose":false,"headers":true,"cluster":"c","cluster_dynamic":true,"shoal":2}` + "\r\n"
 		}
-		question := string(askLine(n.id, "echo", askPrefix+id+".re.1", []byte(`{"number":1,"body":"hi"}`)))
+		req := string(controlMessage(m.id, "echo", controlPrefix+id+".re.1", []byte(`{"number":1,"body":"hi"}`)))
 		r.Send(connect + string(info.Append(nil)))
-		for r.Line() != "PING" { // the lower ID is the judge, and so is nats-server
+		for r.Line() != "PING" { // the test is the arbiter, by its lower ID or as a nats-server
 		}
 		r.Send("PONG\r\nPING\r\n")
-		for r.Line() != "PONG" { // before it comes the interest of the client
+		for r.Line() != "PONG" { // skips the client's interest
 		}
-		r.Send(question + "PING\r\n")
-		answer := askPrefix + id + ".re.1"
+		r.Send(req + "PING\r\n")
+		resp := controlPrefix + id + ".re.1"
 		seen := false
 		for line := r.Line(); line != "PONG"; line = r.Line() {
-			seen = seen || strings.HasPrefix(line, "RMSG $SYS "+answer)
+			seen = seen || strings.HasPrefix(line, "RMSG $SYS "+resp)
 		}
 		if shoal && !seen {
-			// The answer comes from another goroutine, and may be behind the PONG.
-			seen = strings.HasPrefix(r.Line(), "RMSG $SYS "+answer)
+			// The response comes from another goroutine, and may follow the PONG.
+			seen = strings.HasPrefix(r.Line(), "RMSG $SYS "+resp)
 		}
 		if seen != shoal {
 			t.Errorf("shoal %v: answered %v", shoal, seen)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel() // the test sends no response
-		if err := n.Request(ctx, id, "echo", "hi", nil); !shoal && (err == nil || !strings.Contains(err.Error(), "no shoal node")) {
-			t.Errorf("a server that is no shoal node is asked: %v", err)
+		if err := m.Request(ctx, id, "echo", "hi", nil); !shoal && (err == nil || !strings.Contains(err.Error(), "not a shoal node")) {
+			t.Errorf("a server that is not a shoal node is asked: %v", err)
 		}
 		r.Conn.Close()
-		wiretest.Eventually(t, "the route is gone", func() bool { return len(n.Routes(false)) == 0 })
+		wiretest.Eventually(t, "the route is gone", func() bool { return len(m.Routes(false)) == 0 })
 	}
-	spy.Sync() // and has seen nothing
+	spy.Sync() // the client received nothing
 }
 
-// TestProof has nodes with a password ask each other, whoever of the two has dialled.
+// TestProof sends authenticated requests in both directions of a route.
 func TestProof(t *testing.T) {
 	t.Parallel()
 	secret := ClusterOptions{User: "u", Password: "p"}
@@ -188,36 +188,36 @@ func TestProof(t *testing.T) {
 			t.Errorf("%s asks %s: %q, %v", pair[0].host.Name(), pair[1].host.Name(), got, err)
 		}
 	}
-	// b has dialled, so it does not take a's word.
+	// b is the dialer, so it verifies each request.
 	r := b.routes.to(a.id)[0]
-	q := &question{Number: 1000}
-	if r.proves("change", q) {
-		t.Error("no proof is one")
+	q := &request{Number: 1000}
+	if r.verifyRequest("change", q) {
+		t.Error("a missing proof is accepted")
 	}
 	for _, wrong := range []string{"", "P"} {
-		if q.Proof = hex.EncodeToString(questionCode(a.secrets.key("u", wrong), a.id, b.id, "change", q)); r.proves("change", q) {
-			t.Errorf("the password %q is one", wrong)
+		if q.Proof = hex.EncodeToString(requestMAC(a.keyCache.key("u", wrong), a.id, b.id, "change", q)); r.verifyRequest("change", q) {
+			t.Errorf("the password %q is accepted", wrong)
 		}
 	}
 	q.Proof = a.prove(b.id, "change", q)
-	if r.proves("echo", q) {
-		t.Error("a proof counts for another verb")
+	if r.verifyRequest("echo", q) {
+		t.Error("a proof is accepted for another command")
 	}
-	if !r.proves("change", q) || r.proves("change", q) {
-		t.Error("a question does not count once")
+	if !r.verifyRequest("change", q) || r.verifyRequest("change", q) {
+		t.Error("a request is not accepted exactly once")
 	}
 }
 
-// TestMalformedQuestions sends what no node would.
-func TestMalformedQuestions(t *testing.T) {
+// TestMalformedRequests checks that invalid requests and responses leave the route working.
+func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
 	nodes := startMesh(t, 2, echo)
 	a, b := nodes[0], nodes[1]
-	a.asks.number = 1000 // so that answers to what follows are for nobody
+	a.requests.number = 1000 // no pending request may match the numbers below
 	r := a.routes.to(b.id)[0]
-	to, re := askPrefix+b.id+".", askPrefix+a.id+".re."
-	long := []byte(`{"number":9,"body":"` + strings.Repeat("x", longestQuestion) + `"}`)
-	for _, m := range []struct {
+	to, re := controlPrefix+b.id+".", controlPrefix+a.id+".re."
+	long := []byte(`{"number":9,"body":"` + strings.Repeat("x", maxRequestSize) + `"}`)
+	for _, tt := range []struct {
 		subject, reply string
 		payload        []byte
 	}{
@@ -227,17 +227,17 @@ func TestMalformedQuestions(t *testing.T) {
 		{to + "echo", re + "3", []byte(`{"number":4,"body":"hi"}`)},
 		{to + "echo", re + "5", []byte(`{"number":-5}`)},
 		{to + "echo", re + "x", []byte(`{"number":6}`)},
-		{to + "echo", askPrefix + "SOMEBODY.re.7", []byte(`{"number":7}`)},
+		{to + "echo", controlPrefix + "SOMEBODY.re.7", []byte(`{"number":7}`)},
 		{to + "echo", "_INBOX.1", []byte(`{"number":8}`)},
 		{to + "echo", re + "9", long},
 		{to, re + "10", nil},
 		{to + "re.1", "", []byte(`{"body":"unasked"}`)},
 		{to + "re.x", "", nil},
 		{to + "re.18446744073709551616", "", []byte("{}")},
-		{askPrefix, "", nil},
-		{askPrefix + "SOMEBODY.echo", re + "11", []byte(`{"number":11}`)},
+		{controlPrefix, "", nil},
+		{controlPrefix + "SOMEBODY.echo", re + "11", []byte(`{"number":11}`)},
 	} {
-		op := wire.Op{Verb: wire.RMsg, Account: []byte(pubsub.SystemAccount), Subject: []byte(m.subject), Reply: []byte(m.reply), Payload: m.payload}
+		op := wire.Op{Verb: wire.RMsg, Account: []byte(pubsub.SystemAccount), Subject: []byte(tt.subject), Reply: []byte(tt.reply), Payload: tt.payload}
 		r.SendLine(op.Append(nil))
 	}
 	var got string

@@ -23,75 +23,74 @@ const (
 // maxPoolSize bounds the number of connections to one peer.
 const maxPoolSize = 64
 
-// ClusterOptions say how a node and its peers become a cluster: a full mesh of routes, as
-// nats-server builds it. Without a Port the node stays alone.
+// ClusterOptions configure the cluster, a full mesh of routes as in nats-server. Without a Port there is no
+// cluster.
 type ClusterOptions struct {
-	// Name is the name of the cluster. Servers with different names form no routes; a node without
-	// one adopts the name of the cluster that it meets.
+	// Name is the name of the cluster. Servers with different names refuse each other. A server without one
+	// adopts the name of its peers.
 	Name string
 	// Host is the address that peers connect to; it defaults to 0.0.0.0.
 	Host string
-	// Port is the port for routes, 1 to 65535; 0 is no cluster, and [RandomPort] picks a free one.
+	// Port is the cluster port, 1 to 65535. 0 is no cluster, and [transport.RandomPort] picks a free port.
 	Port int
-	// Advertise is the host:port or host that peers are told instead of Host and Port.
+	// Advertise is the host:port or host that is announced to peers instead of Host and Port.
 	Advertise string
-	// User and Password are what a peer has to give, and what the node gives to peers that it
-	// learns about. Password may be a bcrypt hash if nobody is learned about.
+	// User and Password are required from peers, and are used for dialing discovered peers. Password may be a
+	// bcrypt hash if all peers are in Routes.
 	User, Password string
-	// AuthTimeout is the time that a peer has for its handshake if it has to give a password; 0 is
-	// that for clients.
+	// AuthTimeout limits the handshake of a peer that needs a password; 0 is the timeout for clients.
 	AuthTimeout time.Duration
-	// TLS encrypts routes and streams of gossip; nil does not.
+	// TLS encrypts routes and streams, unless it is nil.
 	TLS *transport.TLSOptions
-	// Routes are the URLs of peers to connect to, as in nats://user:password@host:6222. A URL that
-	// leads to the node itself does no harm.
+	// Routes are the URLs of peers to dial, such as nats://user:password@host:6222. The server's own URL may
+	// be among them.
 	Routes []*url.URL
-	// ConnectRetries is how often a peer that was only learned about is dialled again before it is
-	// forgotten; 0 is until it says that it leaves, or for an hour.
+	// ConnectRetries limits the retries for a discovered peer. With 0 it is dialed for an hour, or until it
+	// says goodbye.
 	ConnectRetries int
-	// NoAdvertise keeps the addresses of this cluster's client ports from clients and peers.
+	// NoAdvertise hides the addresses of the client ports from clients and peers.
 	NoAdvertise bool
 	// ReadyTimeout bounds how long the node waits for the interest of its peers before it serves
 	// clients.
 	ReadyTimeout time.Duration
 	// PingInterval is the time between two PINGs on a route, at most 30 s.
 	PingInterval time.Duration
-	// MaxPingsOut is the number of unanswered PINGs after which a route is stale, WriteDeadline how long
-	// a blocked write to one may take before it is closed; 0 is that for clients.
+	// MaxPingsOut is the number of unanswered pings after which a route is stale. WriteDeadline limits a
+	// blocked write to a route. For both, 0 is the value for clients.
 	MaxPingsOut   int
 	WriteDeadline time.Duration
-	// PoolSize is the number of connections to a peer that has a pool as well, over which the two
-	// spread their accounts; 0 is one connection for everything. The larger of the two sizes counts.
+	// PoolSize is the number of routes to a peer that also has a pool. Accounts are spread over them, and the
+	// larger of the two sizes applies. 0 is one route for all accounts.
 	PoolSize int
-	// Join names members of the cluster to gossip with: host, host:port or nats://host:port, where the
-	// port is 6222 unless given, or srv://name. They tell of all others. A server that does not gossip
-	// is taken as one of Routes.
+	// Join lists the gossip seeds, through which all other members are found. A seed is host, host:port,
+	// nats://host:port or srv://name. The default port is 6222. A seed that does not gossip is treated like
+	// an entry of Routes.
 	Join []string
-	// NoGossip keeps the node from gossip: it finds peers by routes alone, as nats-server does.
+	// NoGossip turns gossip off. Peers are then discovered only over routes, as in nats-server.
 	NoGossip bool
-	// GossipProfile says how fast gossip is, and how quick to give up on a member.
+	// GossipProfile selects the intervals and timeouts of gossip.
 	GossipProfile membership.Profile
-	// GossipKeys encrypt gossip. The first is used, the others are understood. Without them a key is made from
-	// the password of the cluster, or of the first of Routes that has one.
+	// GossipKeys are the keys for gossip. The first encrypts; the others only decrypt. The default key is
+	// derived from Password, or from the first password in Routes.
 	GossipKeys [][]byte
-	// InsecureGossip allows gossip with other machines although there is neither a key nor a password.
-	// Without it, such a node gossips on its own machine only, and finds others by routes alone.
+	// InsecureGossip allows gossip with other machines without a key or a password. Otherwise such a server
+	// gossips only on loopback, and discovers other machines over routes.
 	InsecureGossip bool
-	// KeepGossipKeys keeps the keys for the next start when the cluster has changed them, the one in use
-	// first; nil does not.
+	// KeepGossipKeys saves the keys, the primary key first, after the cluster has changed them. It may be
+	// nil.
 	KeepGossipKeys func(keys [][]byte) error
-	// StateDir is a directory in which the node remembers its peers, so that it finds them after all
-	// have been restarted. Empty is nowhere.
+	// StateDir is the directory in which peers are saved, so that the cluster forms again after all servers
+	// restart. It may be empty.
 	StateDir string
-	// Permissions restrict what the node and its peers know of each other's subscriptions; nil does not.
+	// Permissions restrict the interest that is exchanged with peers. nil allows everything.
 	Permissions *RoutePermissions
-	// Compression is how routes are compressed, one of the constants Compression...; it defaults to
-	// [CompressionOff]. A route is compressed if neither side has that, and one asks for it.
+	// Compression is the compression mode; the default is [CompressionOff]. A route is compressed if one side
+	// asks for it and the other has not turned it off.
 	Compression string
 }
 
-// wantsPassword reports whether a peer that dials has to give credentials.
-func (o *ClusterOptions) wantsPassword() bool { return o.User != "" || o.Password != "" }
+// requiresPassword reports whether a dialer must send credentials.
+func (o *ClusterOptions) requiresPassword() bool { return o.User != "" || o.Password != "" }
 
 // WithDefaults returns o with its zero fields set to their defaults. ping is the ping interval of clients.
 func (o ClusterOptions) WithDefaults(ping time.Duration) ClusterOptions {
@@ -102,7 +101,8 @@ func (o ClusterOptions) WithDefaults(ping time.Duration) ClusterOptions {
 	return o
 }
 
-// Validate reports the first option that no node could run with.
+// Validate returns an error that names the first invalid option as the command line does. Defaults must be
+// set.
 func (o *ClusterOptions) Validate() error {
 	switch {
 	case o.Port != transport.RandomPort && (o.Port < 0 || o.Port > 65535):
@@ -110,11 +110,11 @@ func (o *ClusterOptions) Validate() error {
 	case o.Port == 0 && len(o.Join) > 0:
 		return errors.New("join: it needs --cluster as well, for the port that peers connect to")
 	case o.NoGossip && len(o.Join) > 0:
-		return errors.New("join: there is nobody to join without gossip, leave --no_gossip out")
+		return errors.New("join: it needs gossip, remove --no_gossip")
 	case o.Port == 0 && len(o.Routes) > 0:
 		return errors.New("routes: they need --cluster as well, for the port that peers connect to")
 	case o.Name == "_":
-		return errors.New("cluster_name: the name _ is reserved, take another")
+		return errors.New("cluster_name: the name _ is reserved, choose another")
 	case o.ConnectRetries < 0:
 		return fmt.Errorf("connect_retries: %d is negative", o.ConnectRetries)
 	case o.ReadyTimeout < 0:
@@ -148,7 +148,7 @@ func (o *ClusterOptions) Validate() error {
 			return fmt.Errorf("cluster tls: %w", err)
 		}
 		if o.TLS.MapUser && o.User == "" {
-			return errors.New("cluster.tls: verify_and_map: it needs the user of cluster { authorization }, whom certificates are to name")
+			return errors.New("cluster.tls: verify_and_map: it needs the user of cluster { authorization }, which certificates must name")
 		}
 		if o.TLS.CheckKnownURLs && !o.TLS.MapUser && len(o.hostNames()) == 0 {
 			return errors.New("cluster.tls: verify_cert_and_check_known_urls: it needs host names in routes or join, rather than IP addresses")

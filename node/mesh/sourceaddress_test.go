@@ -14,7 +14,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// TestUnreachable has nodes that listen on this machine alone join others, here and elsewhere.
+// TestUnreachable checks the warning for a server that listens on loopback and joins another machine.
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	reachable := transport.ReachableHosts("0.0.0.0")[0]
@@ -31,13 +31,13 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-func TestOutward(t *testing.T) {
+func TestSourceAddress(t *testing.T) {
 	t.Parallel()
 	reachable := transport.ReachableHosts("0.0.0.0")[0]
 	if ip := netip.MustParseAddr(reachable); ip.IsLoopback() {
 		t.Skip("this machine has only loopback addresses")
 	}
-	// The name of this machine may be one of a loopback address.
+	// The host name may resolve to a loopback address.
 	own, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestOutward(t *testing.T) {
 			if _, err := sourceFor(t.Context(), new(sockets), "::1"); err != nil && tt.want == "::1" {
 				t.Skip("this machine has no IPv6")
 			}
-			if got, ok := outward(t.Context(), new(sockets), &tt.o); got != tt.want || !ok {
+			if got, ok := sourceAddress(t.Context(), new(sockets), &tt.o); got != tt.want || !ok {
 				t.Errorf("got %s, %t, want %s", got, ok, tt.want)
 			}
 		})

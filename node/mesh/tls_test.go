@@ -18,7 +18,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// mutual returns the options of a cluster whose nodes have that certificate.
+// mutual returns cluster TLS options with the given certificate.
 func (p *pki) mutual(c certtest.Certificate, tune func(*certs.Files)) *transport.TLSOptions {
 	p.t.Helper()
 	f := certs.Files{CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: p.authority.CAFile}
@@ -32,7 +32,7 @@ func (p *pki) mutual(c certtest.Certificate, tune func(*certs.Files)) *transport
 	return &transport.TLSOptions{Config: s.Config, MapUser: f.VerifyAndMap, CheckKnownURLs: f.CheckKnownURLs, PinnedCerts: s.Pins()}
 }
 
-// TestMeshTLS has nodes find each other by routes alone, by gossip, with a password, and compressed.
+// TestMeshTLS forms meshes over TLS 1.2 and 1.3, also with a password and with compression.
 func TestMeshTLS(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
@@ -54,11 +54,11 @@ func TestMeshTLS(t *testing.T) {
 					nodes = append(nodes, startPeer(t, fmt.Sprintf("n%d", i), cluster, nodes[:min(i, 1)]))
 				}
 				waitForMesh(t, nodes)
-				wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
-				for _, n := range nodes {
-					for _, r := range n.routes.registered() {
+				wantFullDelivery(t, nodes, subscribeEverywhere(t, nodes))
+				for _, m := range nodes {
+					for _, r := range m.routes.registered() {
 						if state := r.TLS(); state == nil || !r.peer().TLSRequired || !r.peer().TLSVerify {
-							t.Errorf("route from %s to %s: %+v", n.host.Name(), r.peer().Name, state)
+							t.Errorf("route from %s to %s: %+v", m.host.Name(), r.peer().Name, state)
 						}
 					}
 				}
@@ -77,13 +77,13 @@ func TestGossipTLS(t *testing.T) {
 		nodes = append(nodes, startPeer(t, fmt.Sprintf("n%d", i+1), cluster, nil))
 	}
 	waitForMesh(t, nodes)
-	wantEverybodyReached(t, nodes, subscribeEverywhere(t, nodes))
-	for _, n := range nodes {
-		wiretest.Eventually(t, n.host.Name()+" sees three members", func() bool { return len(n.members.list()) == 3 })
+	wantFullDelivery(t, nodes, subscribeEverywhere(t, nodes))
+	for _, m := range nodes {
+		wiretest.Eventually(t, m.host.Name()+" sees three members", func() bool { return len(m.members.list()) == 3 })
 	}
 }
 
-// TestRouteTLSRefused has servers meet that do not fit together, and looks at what the log says.
+// TestRouteTLSRefused checks the log for incompatible TLS settings.
 func TestRouteTLSRefused(t *testing.T) {
 	t.Parallel()
 	p, others := newPKI(t), newPKI(t)
@@ -95,9 +95,9 @@ func TestRouteTLSRefused(t *testing.T) {
 	}
 	fits := p.mutual(p.server, nil)
 	for _, test := range []struct {
-		name           string
-		accepts, dials *transport.TLSOptions
-		reason         string // what the dialling side logs
+		name             string
+		listener, dialer *transport.TLSOptions
+		reason           string // expected in the dialer's log
 	}{
 		{"plain dials TLS", fits, nil, "if its cluster has TLS, this one needs it as well"},
 		{"TLS dials plain", nil, fits, "the other side does not use TLS"},
@@ -108,14 +108,14 @@ func TestRouteTLSRefused(t *testing.T) {
 		}), "not among the pinned ones; its hash is " + p.server.Pin},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			accepts := startPeer(t, "a", ClusterOptions{TLS: test.accepts}, nil)
+			listener := startPeer(t, "a", ClusterOptions{TLS: test.listener}, nil)
 			var log wiretest.Log
 			d := startNode(t, Options{ServerName: "d", Logger: slog.New(slog.NewTextHandler(&log, nil)), Cluster: ClusterOptions{
-				Host: "127.0.0.1", Port: transport.RandomPort, NoGossip: true, TLS: test.dials,
-				Routes: []*url.URL{routeURL(accepts)}, ReadyTimeout: 1,
+				Host: "127.0.0.1", Port: transport.RandomPort, NoGossip: true, TLS: test.dialer,
+				Routes: []*url.URL{routeURL(listener)}, ReadyTimeout: 1,
 			}})
 			wiretest.Eventually(t, "the log says "+test.reason, func() bool { return strings.Contains(log.String(), test.reason) })
-			if len(d.Routes(false)) > 0 || len(accepts.Routes(false)) > 0 {
+			if len(d.Routes(false)) > 0 || len(listener.Routes(false)) > 0 {
 				t.Error("there is a route")
 			}
 		})
@@ -140,13 +140,13 @@ func TestRouteTLSNames(t *testing.T) {
 	}
 	cluster.Routes = []*url.URL{{Scheme: "tls", Host: "localhost:" + port}}
 	for i := range 2 {
-		// These two are told of each other by IP address.
+		// These two discover each other by IP address.
 		nodes = append(nodes, startPeer(t, fmt.Sprintf("n%d", i+1), cluster, nil))
 	}
 	waitForMesh(t, nodes)
 }
 
-// TestProofTLS has somebody in between pass on the proofs of one connection on another one.
+// TestProofTLS checks that a proof is bound to its TLS connection.
 func TestProofTLS(t *testing.T) {
 	t.Parallel()
 	key := []byte("key")
@@ -162,7 +162,7 @@ func TestProofTLS(t *testing.T) {
 	nodes := []*Mesh{startPeer(t, "a", cluster, nil)}
 	nodes = append(nodes, startPeer(t, "b", cluster, nodes))
 	waitForMesh(t, nodes)
-	ours, theirs := nodes[0].routes.list()[0], nodes[1].routes.list()[0]
+	ours, theirs := nodes[0].routes.perPeer()[0], nodes[1].routes.perPeer()[0]
 	a, err := tlsBinding(ours.TLS())
 	if err != nil {
 		t.Fatal(err)
@@ -172,7 +172,7 @@ func TestProofTLS(t *testing.T) {
 	}
 }
 
-// TestRouteCertificates has the certificates of peers say whether they belong to the cluster.
+// TestRouteCertificates authenticates peers by their certificates.
 func TestRouteCertificates(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
@@ -186,11 +186,11 @@ func TestRouteCertificates(t *testing.T) {
 	member, host, stranger := issue("member"), issue("host", "*.example"), issue("stranger", "else.where")
 	both := func(f *certs.Files) { f.VerifyAndMap, f.CheckKnownURLs = true, true }
 	for name, test := range map[string]struct {
-		accepts  func(*certs.Files)
-		dials    certtest.Certificate
-		user     string // of the side that accepts
+		listener func(*certs.Files)
+		dialer   certtest.Certificate
+		user     string // the listener's user
 		password string
-		own      string // password of the side that dials, as the same user
+		own      string // the dialer's password; "-" means no credentials
 		join     bool
 	}{
 		"named":                       {func(f *certs.Files) { f.VerifyAndMap = true }, member, "CN=member", "", "", true},
@@ -205,34 +205,34 @@ func TestRouteCertificates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log wiretest.Log
-			accepts := startNode(t, Options{ServerName: "a", Logger: slog.New(slog.NewTextHandler(&log, nil)), Cluster: ClusterOptions{
+			listener := startNode(t, Options{ServerName: "a", Logger: slog.New(slog.NewTextHandler(&log, nil)), Cluster: ClusterOptions{
 				Name: "C", Host: "127.0.0.1", Port: transport.RandomPort, NoGossip: true, User: test.user, Password: test.password,
-				TLS:    p.mutual(p.server, test.accepts),
+				TLS:    p.mutual(p.server, test.listener),
 				Routes: []*url.URL{{Scheme: "tls", Host: "b.example:1"}}, ReadyTimeout: 1,
 			}})
-			cluster := ClusterOptions{Name: "C", TLS: p.mutual(test.dials, nil), User: test.user, Password: test.own}
+			cluster := ClusterOptions{Name: "C", TLS: p.mutual(test.dialer, nil), User: test.user, Password: test.own}
 			if test.own == "-" {
 				cluster.User, cluster.Password = "", ""
 			}
-			dials := startPeer(t, "d", cluster, nil)
-			// Gossip may say that it is there, but that makes it no peer.
-			accepts.targets.learn(time.Now(), dials.id, dials.Addr().String(), gossipDefault, false)
-			accepts.wakeDialer()
+			dialer := startPeer(t, "d", cluster, nil)
+			// A discovered server must pass the certificate rules too.
+			listener.targets.addHeard(time.Now(), dialer.id, dialer.Addr().String(), gossipDefault, false)
+			listener.wakeDialer()
 			if !test.join {
-				wiretest.Eventually(t, "the log says why it is no peer", func() bool { return strings.Contains(log.String(), "would be refused here") })
+				wiretest.Eventually(t, "the log says why it is refused", func() bool { return strings.Contains(log.String(), "would be refused here") })
 			}
-			dials.targets.configure(routeURL(accepts))
-			dials.wakeDialer()
+			dialer.targets.addConfigured(routeURL(listener))
+			dialer.wakeDialer()
 			if test.join {
-				wiretest.Eventually(t, "there is a route", func() bool { return len(accepts.Routes(false)) == 1 && len(dials.Routes(false)) == 1 })
+				wiretest.Eventually(t, "there is a route", func() bool { return len(listener.Routes(false)) == 1 && len(dialer.Routes(false)) == 1 })
 				return
 			}
 			wiretest.Eventually(t, "the log says why not", func() bool { return strings.Contains(log.String(), "its certificate neither names the user") })
-			if len(accepts.Routes(false)) > 0 {
+			if len(listener.Routes(false)) > 0 {
 				t.Error("there is a route")
 			}
-			// It may have taken the connection for a route until it was told.
-			wiretest.Eventually(t, "the other side has no route either", func() bool { return len(dials.Routes(false)) == 0 })
+			// The dialer may have registered the route before the refusal arrived.
+			wiretest.Eventually(t, "the other side has no route either", func() bool { return len(dialer.Routes(false)) == 0 })
 		})
 	}
 	for want, cluster := range map[string]ClusterOptions{
@@ -248,7 +248,7 @@ func TestRouteCertificates(t *testing.T) {
 	}
 }
 
-// pki are certificates for one test.
+// pki holds the certificates for one test.
 type pki struct {
 	t         testing.TB
 	authority *certtest.Authority

@@ -13,10 +13,10 @@ import (
 	"shoal/node/transport"
 )
 
-// Between the servers of a cluster TLS comes before anything else, and both sides verify each other.
+// On the cluster port, TLS starts before INFO, and both sides verify each other.
 
-// encrypt carries out the handshake of TLS, if the cluster has it.
-func (r *route) encrypt() error {
+// startTLS runs the TLS handshake, if the cluster uses TLS.
+func (r *route) startTLS() error {
 	t := r.mesh.options().Cluster.TLS
 	if t == nil {
 		return nil
@@ -34,10 +34,9 @@ func (r *route) encrypt() error {
 	return nil
 }
 
-// dialConfig returns the settings for a connection to a server of the cluster. Where only the IP address
-// of a server is known, because gossip or a peer has told of it, its certificate may be for that, or for
-// one of the names by which servers of the cluster are configured.
-func (n *Mesh) dialConfig(t *transport.TLSOptions, addr string) *tls.Config {
+// dialConfig returns the TLS configuration for dialing addr. Gossip and peers announce IP addresses. For
+// those, the certificate may name either the IP address or any configured host of the cluster.
+func (m *Mesh) dialConfig(t *transport.TLSOptions, addr string) *tls.Config {
 	config := t.Config().Clone()
 	if config.ServerName != "" {
 		return config
@@ -47,7 +46,7 @@ func (n *Mesh) dialConfig(t *transport.TLSOptions, addr string) *tls.Config {
 		host = addr
 	}
 	config.ServerName = host
-	names := n.options().Cluster.hostNames()
+	names := m.options().Cluster.hostNames()
 	if net.ParseIP(host) == nil || len(names) == 0 {
 		return config
 	}
@@ -55,7 +54,7 @@ func (n *Mesh) dialConfig(t *transport.TLSOptions, addr string) *tls.Config {
 	if config.InsecureSkipVerify {
 		return config
 	}
-	config.InsecureSkipVerify = true // crypto/tls knows one name only; what follows verifies instead
+	config.InsecureSkipVerify = true // crypto/tls checks only one name; VerifyConnection replaces its check
 	roots := config.RootCAs
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		return verifyAny(state.PeerCertificates, roots, append(names, host))
@@ -63,7 +62,7 @@ func (n *Mesh) dialConfig(t *transport.TLSOptions, addr string) *tls.Config {
 	return config
 }
 
-// verifyAny checks that a chain of certificates leads to an authority and is for one of the names.
+// verifyAny checks that a certificate chain leads to one of the roots and is valid for one of the names.
 func verifyAny(chain []*x509.Certificate, roots *x509.CertPool, names []string) error {
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -81,13 +80,13 @@ func verifyAny(chain []*x509.Certificate, roots *x509.CertPool, names []string) 
 	return fmt.Errorf("the certificate is for none of %s: %w", strings.Join(names, ", "), leaf.VerifyHostname(names[len(names)-1]))
 }
 
-// certificateDecides reports whether the certificate of a peer that connects says if it belongs to the cluster.
-func (o *ClusterOptions) certificateDecides() bool {
+// authenticatesByCertificate reports whether a dialer's certificate decides if it belongs to the cluster.
+func (o *ClusterOptions) authenticatesByCertificate() bool {
 	return o.TLS != nil && (o.TLS.MapUser || o.TLS.CheckKnownURLs)
 }
 
-// recognize reports whether a certificate says that a peer belongs to the cluster.
-func (o *ClusterOptions) recognize(cert *x509.Certificate) bool {
+// acceptsCertificate reports whether a certificate identifies a server of the cluster.
+func (o *ClusterOptions) acceptsCertificate(cert *x509.Certificate) bool {
 	switch {
 	case cert == nil:
 		return false
@@ -97,7 +96,7 @@ func (o *ClusterOptions) recognize(cert *x509.Certificate) bool {
 	return o.TLS.CheckKnownURLs && slices.ContainsFunc(o.hostNames(), func(name string) bool { return cert.VerifyHostname(name) == nil })
 }
 
-// hostNames returns the names, rather than IP addresses, by which servers of the cluster are configured.
+// hostNames returns the hosts in Routes and Join, except IP addresses.
 func (o *ClusterOptions) hostNames() []string {
 	var names []string
 	add := func(name string) {
@@ -114,8 +113,7 @@ func (o *ClusterOptions) hostNames() []string {
 	return names
 }
 
-// binding returns what is the same on both sides of an encrypted connection, and nowhere else. It is empty
-// if the connection is not encrypted.
+// tlsBinding returns a value that only the two ends of a TLS connection share, or "" without TLS.
 func tlsBinding(state *tls.ConnectionState) (string, error) {
 	if state == nil {
 		return "", nil

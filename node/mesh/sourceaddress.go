@@ -10,16 +10,15 @@ import (
 	"shoal/node/transport"
 )
 
-// outwardTime bounds the search for the address that leads to peers.
-const outwardTime = 5 * time.Second
+// sourceTimeout limits sourceAddress.
+const sourceTimeout = 5 * time.Second
 
-// outward returns the address of this machine from which packets to a peer would be sent, for a node that
-// listens on all of them. A seed may be this node itself, and on many machines their own name is that of a
-// loopback address, which no other machine could use. So loopback addresses count only if all seeds are
-// given as such: then the cluster is on this machine. It reports whether the address is any good: a machine
-// that has just been switched on may have no network yet.
-func outward(ctx context.Context, network Network, o *ClusterOptions) (host string, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, outwardTime)
+// sourceAddress returns the local address from which peers are reached, for a server that listens on a
+// wildcard. A seed may be this machine's own name, which often resolves to loopback. So loopback is chosen
+// only if all seeds are written as loopback addresses. ok is false if no usable address exists, as on a
+// machine whose network is not up yet.
+func sourceAddress(ctx context.Context, network Network, o *ClusterOptions) (host string, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
 	hosts := make([]string, 0, len(o.Join)+len(o.Routes))
 	for _, seed := range o.Join {
