@@ -258,7 +258,7 @@ func (t *routes) takeDue(now time.Time) (list []attempt, next time.Time) {
 	defer t.mu.Unlock()
 	for _, l := range t.links {
 		p := l.pool
-		if p == nil || len(p.dialing) > 0 {
+		if p == nil || l.paused || len(p.dialing) > 0 {
 			continue
 		}
 		for index := range p.size {
@@ -298,12 +298,12 @@ func (t *routes) poolDialed(id string, index int, ok bool) {
 	p.next = time.Now().Add(wait + rand.N(wait/5))
 }
 
-// dropPool stops dialing the missing routes of a peer's pool.
-func (t *routes) dropPool(id string) {
+// pausePool stops or resumes dialing the missing routes of a peer's pool.
+func (t *routes) pausePool(id string, paused bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if l := t.links[id]; l != nil {
-		l.pool = nil
+		l.paused = paused
 	}
 }
 

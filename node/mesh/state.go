@@ -102,7 +102,7 @@ func (m *Mesh) Detach(ctx context.Context, id uint64) (net.Conn, State, error) {
 		r.detaching.Store(false)
 		return nil, State{}, err
 	}
-	m.routes.dropPool(r.peer().ID)
+	m.routes.pausePool(r.peer().ID, true)
 	m.routes.unregister(r)
 	m.routes.forget(r)
 	m.host.PeersChanged()
@@ -110,7 +110,8 @@ func (m *Mesh) Detach(ctx context.Context, id uint64) (net.Conn, State, error) {
 }
 
 // Restore continues a detached route on nc. The mesh must have the same server ID. Call it between Listen and Start,
-// so that the mesh does not dial the peer first. It also works later.
+// so that the mesh does not dial the peer first. After Start, it dials at once the routes of a pool
+// that are not restored yet.
 //
 // After an error nc is untouched, unless a shutdown or another route to the peer came during the call: then it is closed.
 func (m *Mesh) Restore(nc net.Conn, s State) error {
@@ -176,6 +177,7 @@ func (m *Mesh) resume(r *route) {
 	if a := r.attempt; a != nil {
 		m.targets.addDiscovered(now, id, a.addr, a.mode, a.foreign, a.vouched)
 		m.routes.fillPool(r)
+		m.routes.pausePool(id, false)
 	}
 	m.peerLog.wake()
 	m.rememberPeer(r)
