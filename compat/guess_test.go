@@ -46,7 +46,12 @@ func TestGuessers(t *testing.T) {
 	if *guessKind == broker.Oracle.Name {
 		kind = broker.Oracle
 	}
-	const hash = "$2a$11$SAjWL8BmZlpUYuDp6Tx9L.PoTgJ1VIHmAuxsWrDjjBuRVKHy8mxnC"
+	// A server finishes the current hashes before it exits. At the default cost that takes too long on a busy
+	// machine, so only measurements use it.
+	hash := "$2a$08$jTh0ApJSZbJbALGd4PlTnOltNL5oziSy6EKhgJuSDs/HipUuzB/lG"
+	if flagGiven("guess") {
+		hash = "$2a$11$SAjWL8BmZlpUYuDp6Tx9L.PoTgJ1VIHmAuxsWrDjjBuRVKHy8mxnC"
+	}
 	for _, tt := range []struct {
 		name, password string
 		wait           bool
