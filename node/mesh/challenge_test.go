@@ -310,7 +310,6 @@ func TestClusterPasswordGuessing(t *testing.T) {
 // TestPeerBesideGuessers logs in from an address that is also guessing a hashed password. The second attempt
 // must succeed at the latest.
 func TestPeerBesideGuessers(t *testing.T) {
-	t.Parallel()
 	hash, err := bcrypt.GenerateFromPassword([]byte("opensesame"), bcrypt.MinCost+2)
 	if err != nil {
 		t.Fatal(err)

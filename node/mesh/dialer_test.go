@@ -9,7 +9,6 @@ import (
 
 // TestBothDial checks that two servers that dial each other at the same time end up with one route.
 func TestBothDial(t *testing.T) {
-	t.Parallel()
 	rounds := 200
 	if testing.Short() {
 		rounds = 20

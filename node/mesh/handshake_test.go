@@ -11,7 +11,6 @@ import (
 )
 
 func TestRouteHandshakeErrors(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		name, send, want string
 		cluster          ClusterOptions

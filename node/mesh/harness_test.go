@@ -24,7 +24,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	flag.Set("test.parallel", "8") // most tests wait for timers; the command line overrides this
+	// Most tests wait for timers. Those that need much CPU, or punctual gossip, are not parallel.
+	flag.Set("test.parallel", "3") // the command line overrides this
 	goleak.VerifyTestMain(m)
 }
 

@@ -69,7 +69,6 @@ func TestMeshByGossip(t *testing.T) {
 // TestRouteSaysGoodbye stops a server whose gossip goodbye is lost. The peers get the goodbye over their
 // routes, and never mark it as suspect or failed.
 func TestRouteSaysGoodbye(t *testing.T) {
-	t.Parallel()
 	nodes := startMembers(t, 3)
 	waitForMembers(t, nodes)
 	gone := nodes[2]
@@ -99,7 +98,6 @@ func TestRouteSaysGoodbye(t *testing.T) {
 
 // TestFirstMessageAfterJoin checks that a node that joins by gossip waits for the interest of all.
 func TestFirstMessageAfterJoin(t *testing.T) {
-	t.Parallel()
 	nodes := startMembers(t, 3)
 	var subs []*wiretest.Conn
 	for _, m := range nodes {

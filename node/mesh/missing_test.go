@@ -13,7 +13,6 @@ import (
 // TestDegradedPairs adds a member with the right gossip key and the wrong password. All three servers report
 // both missing routes.
 func TestDegradedPairs(t *testing.T) {
-	t.Parallel()
 	cluster := ClusterOptions{GossipProfile: membership.Local, GossipKeys: [][]byte{make([]byte, 32)}}
 	nodes := []*Mesh{startPeer(t, "n0", cluster, nil)}
 	cluster.Join = []string{nodes[0].Addr().String()}

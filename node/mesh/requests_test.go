@@ -174,7 +174,6 @@ func TestRequestOnlyShoalPeers(t *testing.T) {
 
 // TestProof sends authenticated requests in both directions of a route.
 func TestProof(t *testing.T) {
-	t.Parallel()
 	secret := ClusterOptions{User: "u", Password: "p"}
 	a := startPeer(t, "a", secret, nil, echo)
 	to := routeURL(a)
