@@ -176,3 +176,10 @@ func TestGoodbyeIsFinal(t *testing.T) {
 		}
 	}
 }
+
+// TestClusterAuthTimeout checks that the cluster's own timeout replaces the one for clients.
+func TestClusterAuthTimeout(t *testing.T) {
+	m := startPeer(t, "n", ClusterOptions{User: "u", Password: "p", AuthTimeout: 50 * time.Millisecond}, nil)
+	reload(t, m, func(o *Options) { o.AuthTimeout = time.Hour })
+	dialRoute(t, m, "").WantEnd("-ERR 'Authentication Timeout'\r\n")
+}

@@ -71,6 +71,7 @@ func TestMeshByGossip(t *testing.T) {
 func TestRouteSaysGoodbye(t *testing.T) {
 	nodes := startMembers(t, 3)
 	waitForMembers(t, nodes)
+	waitForMesh(t, nodes) // the goodbye travels over the routes
 	gone := nodes[2]
 	if err := gone.members.cluster.Load().Close(); err != nil {
 		t.Fatal(err)

@@ -104,7 +104,7 @@ func (r *route) greet() {
 	r.handshake.Fire = r.checkHandshake
 	timeout := handshakeTimeout
 	if r.attempt == nil && m.options().Cluster.User != "" {
-		timeout = m.options().AuthTimeout
+		timeout = cmp.Or(m.options().Cluster.AuthTimeout, m.options().AuthTimeout)
 	}
 	m.engine.Alarms.Set(&r.handshake, time.Now().Add(timeout))
 	r.ping.Fire = r.checkPing
