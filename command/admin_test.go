@@ -235,7 +235,7 @@ func TestDrainCommand(t *testing.T) {
 		t.Errorf("pub: %s", stderr)
 	}
 	stay.await("hi")
-	if got := servers[2].adminError("drain", "c"); !strings.Contains(got, "b drains or leaves already") {
+	if got := servers[2].adminError("drain", "c"); !strings.Contains(got, "b is already draining or leaving") {
 		t.Errorf("a second one: %q", got)
 	}
 	eventually(t, "everybody knows", func() bool { return strings.Contains(servers[2].admin("members"), "draining") })
@@ -249,7 +249,7 @@ func TestDrainCommand(t *testing.T) {
 	if status, _ := fetch(t, b.urls.Monitoring[0]+"/healthz"); status != http.StatusOK {
 		t.Errorf("/healthz says %d", status)
 	}
-	if got := a.adminError("undrain", "b"); !strings.Contains(got, "b: the server does not drain") {
+	if got := a.adminError("undrain", "b"); !strings.Contains(got, "b: the server is not draining") {
 		t.Errorf("undrain: %q", got)
 	}
 	if got := a.adminError("drain", "nobody"); !strings.Contains(got, `"nobody"`) {

@@ -128,7 +128,7 @@ func (s *settings) listenForMonitoring(n *node.Node) (*httpServer, error) {
 // serve starts the HTTP servers that x does not share with before. It runs before the node starts, so that
 // monitoring can report that the server is not ready yet.
 func (x *endpoints) serve(before *endpoints, m *serverState, logger *slog.Logger) {
-	maxConns := min(maxHTTPConnections, m.node.MaxViewers())
+	maxConns := min(maxHTTPConnections, m.node.MaxMonitorConns())
 	if x.monitoring != nil && x.monitoring != before.monitoring {
 		x.monitoring.writeTimeout = monitorWriteTimeout
 		x.monitoring.serve(m.restrictOrigins(m.underBasePath(monitor.NewHandler(m.monitor))), maxConns, logger)

@@ -304,7 +304,7 @@ func TestRenewedCertificate(t *testing.T) {
 	s := startServer(t, "-c", path, "--https_port", "-1")
 	const warning = "[WRN] The certificate for clients (CN=server) expires on "
 	eventually(t, "the log has the warning once", func() bool { return strings.Count(s.err.String(), warning) == 1 })
-	for i, want := range []string{warning, "[INF] The certificate for clients does not expire soon any more"} {
+	for i, want := range []string{warning, "[INF] The certificate for clients is no longer close to expiry"} {
 		if i == 1 {
 			issue(30 * 24 * time.Hour)
 		}

@@ -70,8 +70,8 @@ const (
 	ResponseChunked   = pubsub.ResponseChunked
 )
 
-// TallyBounds returns the upper bounds of the buckets of a [Histogram].
-func TallyBounds() []float64 { return pubsub.TallyBounds() }
+// HistogramBounds returns the upper bounds of the buckets of a [Histogram].
+func HistogramBounds() []float64 { return pubsub.TallyBounds() }
 
 // The options, descriptions and errors of the cluster.
 type (

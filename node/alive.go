@@ -9,13 +9,13 @@ import (
 	"shoal/node/transport"
 )
 
-// Alive reports whether the node still works, for a watchdog that restarts the process if it does not:
-// the goroutine that rings all alarms does so, the tables of clients and routes can be used, and nobody is
-// stuck in accepting a connection. It waits for that until ctx ends. A node that is busy, leaves or has
-// stopped in good order is alive. The node must have been started.
+// Alive returns an error if the node is stuck, so that a watchdog can restart the process. It checks that
+// alarms ring, that the tables of clients and routes are not locked up, and that no port is blocked. It waits
+// for the checks until ctx ends. A node that is busy, stopping or stopped counts as alive. The node must have
+// been started.
 func (n *Node) Alive(ctx context.Context) error {
 	rung := make(chan struct{})
-	n.engine.Alarms.Set(&transport.Alarm{Fire: func(time.Time) time.Time {
+	n.broker.Engine.Alarms.Set(&transport.Alarm{Fire: func(time.Time) time.Time {
 		n.clients.Stats()
 		n.mesh.Peers()
 		close(rung)
@@ -23,10 +23,10 @@ func (n *Node) Alive(ctx context.Context) error {
 	}}, time.Now())
 	select {
 	case <-rung:
-	case <-n.done:
+	case <-n.state.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the alarms do not ring, or the clients cannot be counted: %w", ctx.Err())
+		return fmt.Errorf("the alarm goroutine, the client table or the route table is blocked: %w", ctx.Err())
 	}
 	return n.checkAcceptors(time.Now())
 }
@@ -34,7 +34,7 @@ func (n *Node) Alive(ctx context.Context) error {
 // checkAcceptors returns an error if greeting one connection blocks a port.
 func (n *Node) checkAcceptors(now time.Time) error {
 	if n.clients.Stuck(now) || n.mesh.Stuck(now) {
-		return errors.New("a connection is accepted that keeps all others waiting")
+		return errors.New("one new connection is blocking a port")
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func TestAlive(t *testing.T) {
 
 	// The alarm goroutine is blocked, as it would be by a lock that is never released.
 	release := make(chan struct{})
-	n.engine.Alarms.Set(&transport.Alarm{Fire: func(time.Time) time.Time {
+	n.broker.Engine.Alarms.Set(&transport.Alarm{Fire: func(time.Time) time.Time {
 		<-release
 		return time.Time{}
 	}}, time.Now().Add(-time.Second))

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"errors"
+	"crypto/tls"
 	"net"
 	"strconv"
 
@@ -27,7 +27,7 @@ func (o *Options) clientOptions(t tuning) clients.Options {
 		PingInterval:     o.PingInterval,
 		MaxPingsOut:      o.MaxPingsOut,
 		MaxConnections:   o.maxClients(),
-		MinWebRequests:   o.share(),
+		MinWebRequests:   o.reservedFiles(),
 		MaxClosedClients: o.MaxClosedClients,
 		MaxPayload:       o.MaxPayload,
 		NoHeaders:        o.NoHeaders,
@@ -41,7 +41,7 @@ type clientHost struct{ n *Node }
 
 func (h clientHost) Info() wire.ServerInfo {
 	n := h.n
-	info := wire.ServerInfo{ID: n.id, Name: n.Name(), Version: ProtocolVersion, LameDuck: n.sendsAway()}
+	info := wire.ServerInfo{ID: n.id, Name: n.Name(), Version: ProtocolVersion, LameDuck: n.isSendingAway()}
 	if n.options().Cluster.Port != 0 {
 		info.Cluster = n.ClusterName()
 	}
@@ -77,12 +77,18 @@ func (n *Node) SetDashboard(url string) { n.dashboard.Store(&url) }
 
 // Addr returns the address of the client listener, or nil before Start.
 func (n *Node) Addr() net.Addr {
+	if !n.state.bound.Load() {
+		return nil
+	}
 	addr, _ := n.clients.Addrs()
 	return addr
 }
 
 // WebSocketAddr returns the address of the WebSocket listener, or nil if there is none.
 func (n *Node) WebSocketAddr() net.Addr {
+	if !n.state.bound.Load() {
+		return nil
+	}
 	_, addr := n.clients.Addrs()
 	return addr
 }
@@ -154,7 +160,7 @@ func (n *Node) Advertise(hostport string) error {
 // InProcessServer option of nats.go. The node must be running.
 func (n *Node) InProcessConn() (net.Conn, error) {
 	if n.Addr() == nil {
-		return nil, errors.New("the node has not been started")
+		return nil, errNotStarted
 	}
 	ours, theirs := net.Pipe()
 	if err := n.clients.ServeConn(ours); err != nil {
@@ -164,7 +170,7 @@ func (n *Node) InProcessConn() (net.Conn, error) {
 }
 
 // Accepting reports whether the connection limit and the free file descriptors allow another client.
-func (n *Node) Accepting() bool { return !n.engine.OutOfFiles() && !n.clients.Stats().Full }
+func (n *Node) Accepting() bool { return !n.broker.Engine.OutOfFiles() && !n.clients.Stats().Full }
 
 // AuthRequired reports whether every client has a user. That includes a default user for clients without
 // credentials, although INFO then asks for no login. It does not include a guest of the global account.
@@ -187,3 +193,11 @@ func (n *Node) Disconnect(id uint64) error { return n.clients.Disconnect(id) }
 
 // SendAway asks one client to connect to another node: see [clients.Server.SendAway].
 func (n *Node) SendAway(id uint64) error { return n.clients.SendAway(id) }
+
+// TLSConfig returns the TLS configuration for the next client, or nil without TLS.
+func (n *Node) TLSConfig() *tls.Config {
+	if t := n.options().TLS; t != nil {
+		return t.Config()
+	}
+	return nil
+}

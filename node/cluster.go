@@ -22,7 +22,7 @@ func (n *Node) meshOptions(o *Options) mesh.Options {
 		MaxPayload:         o.MaxPayload,
 		MaxPingsOut:        o.MaxPingsOut,
 		AuthTimeout:        o.AuthTimeout,
-		MaxUnauthenticated: o.share(),
+		MaxUnauthenticated: o.reservedFiles(),
 		FirstPing:          n.tuning.firstRoutePing,
 		IdlePing:           n.tuning.idleRoutePing,
 		Logger:             o.Logger,
@@ -35,7 +35,7 @@ type meshHost struct{ *Node }
 func (h meshHost) ClientURLs() (tcp, webSocket []string) { return h.clients.OwnURLs() }
 
 func (h meshHost) Status() (draining, lameDuck, tracing bool) {
-	return h.Draining(), h.state.isLame(), h.system != nil
+	return h.Draining(), h.state.isLameDuck(), h.system != nil
 }
 
 func (h meshHost) PeersChanged() { h.clients.PeersChanged() }
@@ -100,3 +100,19 @@ func (n *Node) Ready() bool { return n.mesh.Ready() }
 
 // GossipKeyOfPassword reports whether the gossip key is derived from the cluster password.
 func (n *Node) GossipKeyOfPassword() bool { return n.mesh.GossipKeyOfPassword() }
+
+// ClusterName returns the current name of the node's cluster. Without a configured name, the node may adopt a
+// peer's.
+func (n *Node) ClusterName() string {
+	name, _ := n.mesh.ClusterName()
+	return name
+}
+
+// ConfiguredClusterName returns the cluster's name if any server has it configured, and "" if it is
+// generated.
+func (n *Node) ConfiguredClusterName() string {
+	if name, fixed := n.mesh.ClusterName(); fixed {
+		return name
+	}
+	return ""
+}

@@ -1,15 +1,21 @@
-// Package node is one running broker: it accepts connections, keeps the interest of its clients,
-// and delivers messages to them.
+// Package node puts a broker, a server for clients and a cluster mesh together into one running server.
 //
-// A program that wants a broker inside itself makes a [Node] with [New], runs it with [Node.Start]
-// and [Node.Shutdown], and connects through [Node.ClientURL] or, without a socket,
-// [Node.InProcessConn].
+//	n, err := node.New(node.Options{Port: node.RandomPort})
+//	err = n.Start(ctx)
+//	nc, err := nats.Connect(n.ClientURL())
+//	err = n.Reload(ctx, newOptions)
+//	err = n.Shutdown(ctx)
 //
-// # The way of a message
+// [Node.InProcessConn] connects a client without a socket. [Node.Drain] and [Node.LameDuck] move clients to
+// other nodes gradually.
 //
-// Every connection has one goroutine that reads it. It reads as much as the socket holds, parses
-// all complete operations of the buffer in place, and renders each message once per set of
-// receivers that get the same bytes. At the end of the batch each receiver that was touched gets
-// one write, made directly by the reader. Only when a receiver's socket is full is the rest copied,
-// and a goroutine started that writes it and ends when the receiver has caught up.
+// This package owns the options and the order of starting, reloading and stopping. The packages below it do
+// the work:
+//
+//   - [shoal/node/transport] moves the bytes of each connection.
+//   - [shoal/node/pubsub] delivers messages to subscribers.
+//   - [shoal/node/clients] handles INFO, TLS, login and WebSocket.
+//   - [shoal/node/mesh] connects to the other servers.
+//
+// Start with node.go, and continue with start.go and shutdown.go.
 package node

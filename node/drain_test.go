@@ -63,7 +63,7 @@ func TestDrainAndUndrain(t *testing.T) {
 	for _, n := range nodes {
 		wiretest.Eventually(t, "all nodes see b as draining", func() bool { return stateOf(n, b.ID()) == membership.Draining })
 	}
-	if err := a.DrainMember(t.Context(), nodes[2].ID(), false); err == nil || !strings.Contains(err.Error(), "b drains") {
+	if err := a.DrainMember(t.Context(), nodes[2].ID(), false); err == nil || !strings.Contains(err.Error(), "b is already draining") {
 		t.Errorf("a second server drains: %v", err)
 	}
 	if err := a.UndrainMember(t.Context(), b.ID()); err != nil {

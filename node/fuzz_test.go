@@ -111,7 +111,7 @@ func closeAll(t *testing.T, n *Node, conns ...*scriptedConn) {
 	for _, p := range conns {
 		p.Close()
 	}
-	n.engine.Goroutines.Wait()
+	n.broker.Engine.Goroutines.Wait()
 	s := n.Stats()
 	if s.PanickedClients+s.PanickedRoutes != 0 {
 		t.Fatal("a reader has panicked")

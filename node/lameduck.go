@@ -7,22 +7,22 @@ import (
 	"shoal/membership"
 )
 
-// LameDuck stops the node so gently that clients hardly notice. It serves no new clients, tells
-// those it has where else to go, and has peers choose nobody here as a member of a queue group.
-// After a grace period, in which clients may leave by themselves, it closes their connections one
-// by one. Then it shuts the node down. When ctx ends first, the rest is done at once.
+// LameDuck stops the node gradually. The node refuses new clients and sends the connected ones the addresses
+// of other nodes. Queue groups prefer members on other nodes. During a grace period, clients may leave by
+// themselves. Then the node disconnects them one by one and shuts down. If ctx ends first, it shuts down at
+// once.
 //
-// It returns when the node has stopped. A second call is an error.
+// LameDuck returns when the node has stopped. A second call is an error.
 func (n *Node) LameDuck(ctx context.Context) error {
 	if n.Addr() == nil {
-		return errors.New("the node has not been started")
+		return errNotStarted
 	}
-	if !n.state.beginLame() {
-		return errors.New("the node is a lame duck already")
+	if !n.state.beginLameDuck() {
+		return errors.New("the node is already in lame duck mode")
 	}
 	n.drain.allow(false)
 	if n.system != nil {
-		n.system.service.LeavesSoon()
+		n.system.service.EnteringLameDuck()
 	}
 	n.log.Info("Entering lame duck mode, stop accepting new clients")
 	n.clients.StopAccepting()

@@ -51,7 +51,7 @@ func TestLameDuckWithoutClients(t *testing.T) {
 	c.Sync()
 	ended := make(chan error)
 	go func() { ended <- n.LameDuck(context.Background()) }()
-	wiretest.Eventually(t, "the node is a lame duck", n.state.isLame)
+	wiretest.Eventually(t, "the node is a lame duck", n.state.isLameDuck)
 	c.Conn.Close()
 	if err := <-ended; err != nil {
 		t.Error(err)

@@ -7,15 +7,16 @@ import (
 	"strings"
 )
 
-// People call a server without a configured name by its host and its port for clients. Two servers may be called so, such
-// as containers of one image. So a server tells its peers its ID as its name, which nothing else has: of two servers
-// with one name, one has to end, and a nats-server refuses the second. What people call it is told beside that.
+// A server without a configured name is displayed as its host name and client port. That display name need
+// not be unique, for example in containers of one image. Names between peers must be unique: of two servers
+// with one name, one has to stop, and a nats-server refuses the second. So such a server sends its ID as its
+// name, and its display name in a separate field.
 
-// maxHostName is how much of a host's name is used. Gossip takes names of 64 bytes, and the port needs some.
+// maxHostName limits the host part of a display name. Gossip allows 64 bytes, including the port.
 const maxHostName = 58
 
-// hostAndPort returns what people call a server without a name.
-func hostAndPort(host string, port int) string {
+// defaultName returns the display name of a server without a configured name.
+func defaultName(host string, port int) string {
 	host = strings.Map(func(r rune) rune {
 		if r == '-' || r == '.' || r == '_' || '0' <= r && r <= '9' || 'a' <= r|0x20 && r|0x20 <= 'z' {
 			return r
@@ -28,16 +29,16 @@ func hostAndPort(host string, port int) string {
 	return net.JoinHostPort(host[:min(len(host), maxHostName)], strconv.Itoa(port))
 }
 
-// nameItself gives the node a name, if it has none, as soon as its port is known.
-func (n *Node) nameItself() {
+// setDefaultName sets the display name if none is configured. The client port must be bound.
+func (n *Node) setDefaultName() {
 	if n.options().ServerName != "" {
 		return
 	}
-	host, _ := os.Hostname() // without one, it is called localhost
-	name := hostAndPort(host, n.Addr().(*net.TCPAddr).Port)
-	n.called.Store(&name)
+	host, _ := os.Hostname() // on an error, the name is localhost
+	name := defaultName(host, n.Addr().(*net.TCPAddr).Port)
+	n.name.Store(&name)
 }
 
-// Name returns what people call the node: its configured name, or its host name and port. Without a configured name it is
-// the ID before Start.
-func (n *Node) Name() string { return *n.called.Load() }
+// Name returns the node's display name. Without a configured name, that is the ID before Start, and the host
+// name and client port afterwards.
+func (n *Node) Name() string { return *n.name.Load() }

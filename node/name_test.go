@@ -20,7 +20,7 @@ func TestDefaultNameIsHostAndPort(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	want := hostAndPort(host, n.Addr().(*net.TCPAddr).Port)
+	want := defaultName(host, n.Addr().(*net.TCPAddr).Port)
 	if n.Name() != want || !strings.HasSuffix(want, ":"+strconv.Itoa(n.Addr().(*net.TCPAddr).Port)) {
 		t.Errorf("name = %q, want %q", n.Name(), want)
 	}
@@ -37,7 +37,7 @@ func TestHostAndPort(t *testing.T) {
 		"my \x1b[1m\nhost":       "my1mhost:4222",
 		strings.Repeat("x", 100): strings.Repeat("x", maxHostName) + ":4222",
 	} {
-		if got := hostAndPort(host, 4222); got != want {
+		if got := defaultName(host, 4222); got != want {
 			t.Errorf("%q: %q, want %q", host, got, want)
 		}
 	}

@@ -3,34 +3,34 @@ package node
 import "fmt"
 
 const (
-	// fewClients is the number of clients below which a node that may have no more warns of it although nobody has
-	// asked for more.
-	fewClients = 1000
-	// ownFiles is how many files a node needs for itself, and portFiles how many more for each other port that it has.
-	ownFiles, portFiles = 16, 3
-	// maxShare bounds share.
-	maxShare = 512
+	// minClients is the client limit below which the node warns even if max_connections has its default.
+	minClients = 1000
+	// baseFiles is the number of files that every node needs. Each additional port needs portFiles more.
+	baseFiles, portFiles = 16, 3
+	// maxReservedFiles limits reservedFiles.
+	maxReservedFiles = 512
 )
 
-// share returns how many files a node leaves to those who look at it, and as many again, in a cluster, to routes.
-func (o *Options) share() int {
+// reservedFiles returns the number of files reserved for monitoring. In a cluster, routes get the same
+// number.
+func (o *Options) reservedFiles() int {
 	if o.OpenFiles == 0 {
-		return maxShare
+		return maxReservedFiles
 	}
-	return min(max(o.OpenFiles/8, 1), maxShare)
+	return min(max(o.OpenFiles/8, 1), maxReservedFiles)
 }
 
-// MaxViewers returns how many connections a program should have at once, beside those of the node, to those who look at it.
-func (n *Node) MaxViewers() int { return n.options().share() }
+// MaxMonitorConns returns how many monitoring connections the process can afford besides the node's own.
+func (n *Node) MaxMonitorConns() int { return n.options().reservedFiles() }
 
-// maxClients returns how many clients there may be, which is less than MaxConnections if too few files may be open.
+// maxClients returns the effective client limit: MaxConnections, or less if OpenFiles is too low.
 func (o *Options) maxClients() int {
 	if o.OpenFiles == 0 {
 		return o.MaxConnections
 	}
-	left := o.OpenFiles - ownFiles - o.share()
+	left := o.OpenFiles - baseFiles - o.reservedFiles()
 	if o.Cluster.Port != 0 {
-		left -= portFiles + o.share()
+		left -= portFiles + o.reservedFiles()
 	}
 	if o.WebSocket != nil {
 		left -= portFiles
@@ -38,24 +38,24 @@ func (o *Options) maxClients() int {
 	return min(o.MaxConnections, max(left, 1))
 }
 
-// MaxClients returns how many clients may be connected at once; a negative number refuses everybody.
+// MaxClients returns the effective client limit. If it is negative, the node refuses all clients.
 func (n *Node) MaxClients() int { return n.options().maxClients() }
 
-// filesProblem returns what keeps the node from having as many clients as it should, empty if nothing does.
+// filesProblem returns the text of a warning if OpenFiles lowers the client limit too far, and otherwise "".
 func (o *Options) filesProblem() string {
-	switch most := o.maxClients(); {
-	case most == o.MaxConnections, o.MaxConnections == DefaultMaxConnections && most >= fewClients:
+	switch limit := o.maxClients(); {
+	case limit == o.MaxConnections, o.MaxConnections == DefaultMaxConnections && limit >= minClients:
 		return ""
 	default:
-		return fmt.Sprintf("Only %d files may be open, so %d clients at most; raise LimitNOFILE or ulimit -n", o.OpenFiles, most)
+		return fmt.Sprintf("Only %d files may be open, so %d clients at most; raise LimitNOFILE or ulimit -n", o.OpenFiles, limit)
 	}
 }
 
-// checkFiles warns if too few files may be open.
+// checkFiles updates the warning about the limit of open files.
 func (n *Node) checkFiles() {
 	if problem := n.options().filesProblem(); problem != "" {
 		n.Warn(WarnOpenFiles, problem)
 	} else {
-		n.EndWarning(WarnOpenFiles, "As many files may be open as max_connections needs")
+		n.EndWarning(WarnOpenFiles, "The limit of open files is now high enough for max_connections")
 	}
 }

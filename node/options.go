@@ -1,12 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"time"
 
-	"shoal/node/certs"
 	"shoal/node/pubsub"
 	"shoal/node/transport"
 )
@@ -40,7 +40,7 @@ const (
 	DefaultAuthTimeout    = 2 * time.Second
 	DefaultLameDuck       = 2 * time.Minute
 	DefaultLameDuckGrace  = 10 * time.Second
-	// DefaultMaxClosedClients take a few megabytes.
+	// DefaultMaxClosedClients costs a few megabytes.
 	DefaultMaxClosedClients = 10000
 )
 
@@ -50,33 +50,28 @@ const DefaultWebSocketHandshake = 5 * time.Second
 // Options configure a [Node]. The zero value of every field means its default, so that
 // Options{} describes a usable node on 0.0.0.0:4222.
 type Options struct {
-	// Leave has the process leave the cluster and end, at once if now, because another server was told to
-	// have it. It reports whether it is about to. nil refuses.
-	Leave func(now bool) bool
-	// ServerName is the name of the node, which no other one of the cluster may have. See [Node.Name] for one without.
+	// ServerName is the node's name, which must be unique in the cluster. See [Node.Name] for the default.
 	ServerName string
-	// Host is the address that clients connect to; it defaults to 0.0.0.0, which stands for all addresses of
-	// the machine, those of IPv6 as well.
+	// Host is the listening address for clients. It defaults to 0.0.0.0, which means all IPv4 and IPv6
+	// addresses.
 	Host string
 	// Port is the client port, 1 to 65535; it defaults to 4222. [RandomPort] picks a free one.
 	Port int
-	// ClientAdvertise is the host:port or host that clients are told instead of Host and Port.
+	// ClientAdvertise is the host:port or host that the node advertises to clients instead of Host and Port.
 	ClientAdvertise string
 
-	// MaxConnections is the number of clients served at once; a negative value refuses everybody.
+	// MaxConnections limits the number of connected clients; a negative value refuses all.
 	MaxConnections int
-	// OpenFiles is the number of files that the process may have open, each client being one; 0 is no limit. If it is too
-	// small for MaxConnections, there may be fewer clients.
+	// OpenFiles is the process's limit of open files; 0 is no limit. Each client needs one file, so a low
+	// value reduces MaxConnections.
 	OpenFiles int
-	// MaxSubscriptions is the number of subscriptions of one connection; 0 is no limit.
+	// MaxSubscriptions limits the subscriptions of one connection; 0 is no limit.
 	MaxSubscriptions int
-	// MaxSubscriptionTokens is the number of tokens of a subscription's subject, up to 255; 0 is
-	// no limit.
+	// MaxSubscriptionTokens limits the tokens in a subscription's subject. It is at most 255; 0 is no limit.
 	MaxSubscriptionTokens int
-	// MaxControlLine is the length in bytes of the arguments of one protocol line.
+	// MaxControlLine limits the arguments of one protocol line, in bytes.
 	MaxControlLine int
-	// MaxPayload is the size in bytes of a message, headers included. It may not exceed
-	// MaxPending.
+	// MaxPayload limits the size of a message in bytes, including headers. It must not exceed MaxPending.
 	MaxPayload int
 	// MaxPending is the number of bytes that may wait for one connection before it is closed as a
 	// slow consumer.
@@ -96,81 +91,84 @@ type Options struct {
 	// MaxPingsOut is the number of unanswered PINGs after which a connection is stale.
 	MaxPingsOut int
 
-	// Authenticator decides who may connect; nil admits everybody.
+	// Authenticator decides which clients may connect; nil admits all.
 	Authenticator Authenticator
-	// AuthTimeout is the time a client has for a valid CONNECT when there is an Authenticator. It
-	// defaults to 2 s, with TLS to a second more than the time for a handshake.
+	// AuthTimeout is the time that a client has to log in. It defaults to 2 s, or with TLS to the handshake
+	// timeout plus 1 s.
 	AuthTimeout time.Duration
 
-	// TLS encrypts the connections of clients; nil does not.
+	// TLS, if set, encrypts client connections.
 	TLS *TLSOptions
 
-	// ProxyProtocol has the port for clients understand what a proxy sends ahead of a client, to tell its
-	// address. Whoever reaches the port can say whatever he likes, or nothing.
+	// ProxyProtocol accepts a PROXY header with the client's address on the client port. The header is
+	// optional, and any program that reaches the port can forge it.
 	ProxyProtocol bool
 
-	// WebSocket serves clients over WebSocket as well; nil does not.
+	// WebSocket, if set, opens a second port for WebSocket clients.
 	WebSocket *WebSocketOptions
 
-	// Accounts are the accounts besides [GlobalAccount] and that of the system.
+	// Accounts are the accounts besides [GlobalAccount] and the system account.
 	Accounts []AccountOptions
 	// SystemAccount is the name of the account for traffic about the servers themselves; it defaults
 	// to [SystemAccount].
 	SystemAccount string
 
-	// MaxClosedClients is the number of clients that are remembered after they have gone, see
-	// [Node.Connections]; a negative value remembers none.
+	// MaxClosedClients is the number of closed connections that [Node.Connections] remembers; a negative
+	// value means none.
 	MaxClosedClients int
 
-	// Tags are words about the node for whoever looks at it.
+	// Tags are labels for the node that monitoring shows.
 	Tags []string
 
-	// Metadata are texts about the node, by names that the operator chooses.
+	// Metadata holds the operator's own keys and values about the node.
 	Metadata map[string]string
 
-	// LameDuckDuration is the time over which [Node.LameDuck] closes the connections of clients,
-	// LameDuckGrace the part of it that passes before the first is closed.
+	// LameDuckDuration is the time over which [Node.LameDuck] disconnects clients. It includes LameDuckGrace,
+	// the wait before the first disconnection.
 	LameDuckDuration, LameDuckGrace time.Duration
 
-	// Cluster makes the node one of several.
+	// Cluster connects the node to other servers.
 	Cluster ClusterOptions
+	// Leave is called when another server orders this one to leave. It begins to stop the process, at once if now is
+	// set, and reports whether it does. If Leave is nil, the node refuses such orders.
+	Leave func(now bool) bool
 
-	// NoHeaders switches message headers off, as for very old clients.
+	// NoHeaders disables message headers, for very old clients.
 	NoHeaders bool
 	// MaxTracedPayload is the number of payload bytes that a traced message shows; 0 shows all.
 	MaxTracedPayload int
 
-	// Logger receives what the node has to say; nil discards it. Protocol lines are logged at
-	// [LevelTrace] if the logger has that level enabled when the node starts.
+	// Logger receives the node's log; nil discards it. Protocol lines are logged at [LevelTrace] if that
+	// level is enabled when the node is created or reloaded.
 	Logger *slog.Logger
 }
 
 // withDefaults returns o with every zero field set to its default.
 func (o Options) withDefaults() Options {
-	setDefault(&o.Host, DefaultHost)
-	setDefault(&o.Port, DefaultPort)
-	setDefault(&o.MaxConnections, DefaultMaxConnections)
-	setDefault(&o.MaxControlLine, DefaultMaxControlLine)
-	setDefault(&o.MaxPayload, DefaultMaxPayload)
-	setDefault(&o.MaxPending, DefaultMaxPending)
-	setDefault(&o.PendingBudget, DefaultPendingBudget)
-	setDefault(&o.WriteDeadline, DefaultWriteDeadline)
-	setDefault(&o.PingInterval, DefaultPingInterval)
-	setDefault(&o.MaxPingsOut, DefaultMaxPingsOut)
+	o.Host = cmp.Or(o.Host, DefaultHost)
+	o.Port = cmp.Or(o.Port, DefaultPort)
+	o.MaxConnections = cmp.Or(o.MaxConnections, DefaultMaxConnections)
+	o.MaxControlLine = cmp.Or(o.MaxControlLine, DefaultMaxControlLine)
+	o.MaxPayload = cmp.Or(o.MaxPayload, DefaultMaxPayload)
+	o.MaxPending = cmp.Or(o.MaxPending, DefaultMaxPending)
+	o.PendingBudget = cmp.Or(o.PendingBudget, DefaultPendingBudget)
+	o.WriteDeadline = cmp.Or(o.WriteDeadline, DefaultWriteDeadline)
+	o.PingInterval = cmp.Or(o.PingInterval, DefaultPingInterval)
+	o.MaxPingsOut = cmp.Or(o.MaxPingsOut, DefaultMaxPingsOut)
 	if o.TLS != nil {
-		setDefault(&o.AuthTimeout, o.TLS.HandshakeTimeout()+time.Second)
+		o.AuthTimeout = cmp.Or(o.AuthTimeout, o.TLS.HandshakeTimeout()+time.Second)
 	}
-	setDefault(&o.AuthTimeout, DefaultAuthTimeout)
-	setDefault(&o.SystemAccount, SystemAccount)
-	setDefault(&o.MaxClosedClients, DefaultMaxClosedClients)
-	setDefault(&o.LameDuckDuration, DefaultLameDuck)
-	setDefault(&o.LameDuckGrace, min(DefaultLameDuckGrace, o.LameDuckDuration))
+	o.AuthTimeout = cmp.Or(o.AuthTimeout, DefaultAuthTimeout)
+	o.SystemAccount = cmp.Or(o.SystemAccount, SystemAccount)
+	o.MaxClosedClients = cmp.Or(o.MaxClosedClients, DefaultMaxClosedClients)
+	o.LameDuckDuration = cmp.Or(o.LameDuckDuration, DefaultLameDuck)
+	o.LameDuckGrace = cmp.Or(o.LameDuckGrace, min(DefaultLameDuckGrace, o.LameDuckDuration))
 	if o.WebSocket != nil {
 		w := *o.WebSocket
-		setDefault(&w.Host, o.Host)
-		setDefault(&w.HandshakeTimeout, DefaultWebSocketHandshake)
-		setDefault(&w.AuthTimeout, o.AuthTimeout)
-		setDefault(&w.PingInterval, o.PingInterval)
+		w.Host = cmp.Or(w.Host, o.Host)
+		w.HandshakeTimeout = cmp.Or(w.HandshakeTimeout, DefaultWebSocketHandshake)
+		w.AuthTimeout = cmp.Or(w.AuthTimeout, o.AuthTimeout)
+		w.PingInterval = cmp.Or(w.PingInterval, o.PingInterval)
 		o.WebSocket = &w
 	}
 	o.Cluster = o.Cluster.WithDefaults(o.PingInterval)
@@ -180,15 +178,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
-}
-
-// Validate reports the first option that no node could run with. The error names the option as
-// the command line does.
+// Validate reports the first invalid option. The error names the option as the command line does.
 func (o Options) Validate() error {
 	o = o.withDefaults()
 	for _, limit := range []struct {
@@ -226,30 +216,6 @@ func (o Options) Validate() error {
 		return fmt.Errorf("lame_duck_grace_period: %v exceeds lame_duck_duration (%v)", o.LameDuckGrace, o.LameDuckDuration)
 	}
 	return o.Cluster.Validate()
-}
-
-func validPort(name string, port int) error {
-	if port != RandomPort && (port < 1 || port > 65535) {
-		return fmt.Errorf("%s: %d is not a port, use 1 to 65535, or -1 for a random one", name, port)
-	}
-	return nil
-}
-
-// NewTLSOptions returns the options for what was loaded from files: by [certs.Load] for clients, by
-// [certs.LoadMutual] for a cluster.
-func NewTLSOptions(s *certs.Source) *TLSOptions {
-	f := s.Files()
-	return &TLSOptions{
-		Config:         s.Config,
-		Timeout:        f.Timeout,
-		HandshakeFirst: f.HandshakeFirst,
-		HandshakeDelay: f.HandshakeDelay,
-		AllowPlain:     f.AllowPlain,
-		MapUser:        f.VerifyAndMap,
-		CheckKnownURLs: f.CheckKnownURLs,
-		PinnedCerts:    s.Pins(),
-		RateLimit:      f.RateLimit,
-	}
 }
 
 // brokerOptions returns the part of o that the broker needs.

@@ -7,29 +7,28 @@ import (
 	"time"
 )
 
-// Reload has the node be configured by opts from now on, while it serves. Options that cannot be changed
-// are an error that names one, and so is whatever [New] would refuse; then all stays as it was.
+// Reload applies new options to a running node. If an option is invalid or needs a restart, the error names
+// it and nothing changes.
 //
-// Clients whose user is gone, or has another secret or account, are disconnected. Those that have not logged in go to
-// the account in which they would be now. Who stays loses the subscriptions that it may not have any more, and is told
-// so. The most recent clients go if there are now more than may be. The logger stays; whether protocol lines are logged
-// is asked of it again.
+// Reload disconnects clients whose user is gone or has another secret or account. Clients without credentials
+// move to the account that they would get now. Subscriptions that are no longer permitted end with an error to
+// the client. If there are too many clients, the newest are disconnected. The logger stays, but its trace level
+// is checked again.
 //
-// The node must have been started. ctx bounds only how long other members are waited for when keys of
-// gossip change.
+// ctx only limits the wait for other members when the gossip keys change.
 func (n *Node) Reload(ctx context.Context, opts Options) error {
 	if n.Addr() == nil {
-		return errors.New("the node has not been started")
+		return errNotStarted
 	}
 	if err := opts.Validate(); err != nil {
 		return err
 	}
-	n.reloading.Lock()
-	defer n.reloading.Unlock()
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	old := n.options()
 	opts.Logger = old.Logger
 	opts = opts.withDefaults()
-	if err := old.mayBecome(&opts); err != nil {
+	if err := old.checkReload(&opts); err != nil {
 		return err
 	}
 
@@ -46,23 +45,24 @@ func (n *Node) Reload(ctx context.Context, opts Options) error {
 		opts.Cluster.NoAdvertise != old.Cluster.NoAdvertise {
 		n.mesh.Announce()
 	}
-	n.lasting.remind() // the log is looked at after a reload
+	n.warnings.remind() // operators read the log after a reload
 	n.checkWarnings(time.Now())
 	return nil
 }
 
-// SetPendingBudget changes [Options.PendingBudget] alone, until the next reload.
+// SetPendingBudget changes only [Options.PendingBudget], until the next reload.
 func (n *Node) SetPendingBudget(bytes int) {
-	n.reloading.Lock()
-	defer n.reloading.Unlock()
+	n.reloadMu.Lock()
+	defer n.reloadMu.Unlock()
 	opts := *n.options()
 	opts.PendingBudget = bytes
 	n.opts.Store(&opts)
-	n.engine.Reload(n.brokerOptions(&opts).Transport)
+	n.broker.Engine.Reload(n.brokerOptions(&opts).Transport)
 }
 
-// mayBecome returns an error if what other says cannot be had without a new start.
-func (o *Options) mayBecome(other *Options) error {
+// checkReload returns an error if a change from o to other needs a restart. Package clients checks the
+// WebSocket port.
+func (o *Options) checkReload(other *Options) error {
 	a, b := &o.Cluster, &other.Cluster
 	for _, option := range []struct {
 		name     string

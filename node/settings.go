@@ -2,7 +2,7 @@ package node
 
 import "strconv"
 
-// settings returns the settings in which the servers of a cluster should not differ.
+// settings returns the settings that should be equal on all servers of a cluster.
 func (n *Node) settings() map[string]map[string]string {
 	o, c := n.options(), &n.options().Cluster
 	onOff := func(on bool) string {

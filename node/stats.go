@@ -20,19 +20,16 @@ type Stats struct {
 
 // Stats returns the current statistics. It visits every connection.
 func (n *Node) Stats() Stats {
-	clients := n.clients.Stats()
+	counts := n.clients.Stats()
 	return Stats{
 		Start:            n.start,
-		Connections:      uint64(clients.Connections),
-		TotalConnections: clients.TotalConnections,
+		Connections:      uint64(counts.Connections),
+		TotalConnections: counts.TotalConnections,
 		Remotes:          len(n.mesh.Peers()),
 		Routes:           len(n.Routes()),
 		Stats:            n.broker.Stats(),
 	}
 }
-
-// Broker returns the node's broker, for clients within the process: see [pubsub.Broker.NewLocal].
-func (n *Node) Broker() *pubsub.Broker { return n.broker }
 
 // Accounts describes the configured accounts, sorted by name.
 func (n *Node) Accounts() []AccountInfo { return n.broker.Accounts() }

@@ -11,29 +11,27 @@ import (
 	"shoal/throttle"
 )
 
-// SystemService answers requests in the account of the system, and tells there what happens on a node. All
-// methods but Serve are called by goroutines that serve clients, so they must not wait for anything.
+// SystemService answers requests in the system account and publishes a node's events there. No method except
+// Serve may block, because the readers of connections call them.
 type SystemService interface {
-	// Serve does so until ctx ends. By then the last client has gone, but peers can still be told
-	// something.
+	// Serve runs the service until ctx ends. At that time all clients have left, but routes are still open.
 	Serve(ctx context.Context)
-	// UserInfo returns what a client learns that asks who it is.
+	// UserInfo returns the response for a client that asks about its own user.
 	UserInfo(Asker) []byte
-	// Connected and Disconnected tell of a client of an account that has logged in, and that has gone
-	// after it had. Refused tells of one that was not let in.
+	// Connected reports a client that has logged in, and Disconnected its end. Refused reports a failed
+	// login.
 	Connected(account string, describe func() Connection)
 	Disconnected(account string, describe func() Connection)
 	Refused(describe func() Connection)
-	// Traced tells in an account what has become of a message, by a subject.
+	// Traced publishes the trace of a message on a subject of an account.
 	Traced(account, subject string, t *MessageTrace)
-	// LeavesSoon tells that the node is a lame duck, and Leaves that it ends the connections of clients
-	// and then itself.
-	LeavesSoon()
-	Leaves()
+	// EnteringLameDuck is called when lame duck mode begins. ShuttingDown is called before the node closes
+	// its connections.
+	EnteringLameDuck()
+	ShuttingDown()
 }
 
-// Attach has s work on the node, which must not have been started, by the client that it returns. There can
-// be one service.
+// Attach sets the node's system service and returns the client for it. Call it at most once, before Start.
 func (n *Node) Attach(s SystemService) *SystemClient {
 	account := n.options().SystemAccount
 	local, err := n.broker.NewLocal(pubsub.LocalOptions{Account: account, NoEcho: true})
@@ -45,10 +43,10 @@ func (n *Node) Attach(s SystemService) *SystemClient {
 	return n.system
 }
 
-// SystemClient publishes and subscribes in the account of the system from within the process. It uses no
-// socket, logs in nowhere, and is not counted among the clients. Its methods are safe for concurrent use.
+// SystemClient publishes and subscribes in the system account from within the process. It has no socket and
+// no login, and does not count as a connection. Its methods are safe for concurrent use.
 //
-// Whoever sends it a message is never held up: what it cannot take in time is dropped.
+// It never slows down a publisher: if it falls behind, messages for it are dropped.
 type SystemClient struct {
 	local   *pubsub.Local
 	account string
@@ -61,10 +59,6 @@ type SystemClient struct {
 
 	mu sync.Mutex // held while a payload is made and published, so that sequence numbers arrive in order
 }
-
-// The rest of [io.Writer] does nothing: nobody reads, and writing does not wait.
-
-// The methods of handler are about what is read, which nothing is here.
 
 // start runs the service, if there is one.
 func (c *SystemClient) start(ctx context.Context) {
@@ -90,8 +84,8 @@ func (c *SystemClient) Subscribe(subject string, private bool, handle func(*Syst
 	c.logError(err)
 }
 
-// Wanted reports whether a message on subject would have a receiver.
-func (c *SystemClient) Wanted(subject string) bool { return c.local.HasInterest(subject) }
+// HasInterest reports whether a message on subject would have a receiver.
+func (c *SystemClient) HasInterest(subject string) bool { return c.local.HasInterest(subject) }
 
 // Publish sends a message to all subscribers except the client itself, and reports whether there was one. It
 // calls payload only if there is interest. No other message overtakes this one from then on.
@@ -112,7 +106,7 @@ func (c *SystemClient) Request(subject, reply string, payload func() []byte) boo
 func (c *SystemClient) publish(account string, m SystemMessage, payload func() []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if account == c.account && !c.Wanted(m.Subject) {
+	if account == c.account && !c.HasInterest(m.Subject) {
 		return false
 	}
 	m.Payload = payload()

@@ -49,8 +49,8 @@ func (e *echoService) UserInfo(a Asker) []byte {
 func (e *echoService) Connected(account string, about func() Connection)    { e.record("+", about()) }
 func (e *echoService) Disconnected(account string, about func() Connection) { e.record("-", about()) }
 func (e *echoService) Refused(about func() Connection)                      { e.record("!", about()) }
-func (e *echoService) LeavesSoon()                                          { e.record("lame", Connection{}) }
-func (e *echoService) Leaves()                                              { e.record("end", Connection{}) }
+func (e *echoService) EnteringLameDuck()                                    { e.record("lame", Connection{}) }
+func (e *echoService) ShuttingDown()                                        { e.record("end", Connection{}) }
 
 func (e *echoService) Traced(account, subject string, t *MessageTrace) {
 	e.mu.Lock()
@@ -158,7 +158,7 @@ func TestSystemAcrossNodes(t *testing.T) {
 	}
 	p = dial(t, n, connectAs("$SYS")+"SUB at 1\r\nSUB $SYS.LAST 2\r\nPUB $SYS.REQ.HERE at 1\r\n.\r\n")
 	p.Want("MSG at 1 1\r\n.\r\n")
-	wiretest.Eventually(t, "the peer knows of the interest", func() bool { return f.client.Wanted("$SYS.LAST") })
+	wiretest.Eventually(t, "the peer knows of the interest", func() bool { return f.client.HasInterest("$SYS.LAST") })
 	ctx, cancel := context.WithTimeout(context.Background(), wiretest.Timeout)
 	defer cancel()
 	if err := m.Shutdown(ctx); err != nil {

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Warning is something that is wrong with the server or its machine, and stays so until somebody mends it. Every server
-// tells its warnings to those that show the cluster.
+// Warning is a problem of the server or its machine that lasts until an operator fixes it. The cluster
+// overview shows the warnings of all servers.
 type Warning struct {
-	Kind string `json:"kind"` // one of WarningKinds; there is one warning of a kind at most
-	Text string `json:"text"` // what is wrong and what to do, as a sentence without a full stop
+	Kind string `json:"kind"` // one of WarningKinds; each kind has at most one warning
+	Text string `json:"text"` // the problem and its remedy, without a final period
 }
 
 // Kinds of warnings.
@@ -33,13 +33,13 @@ func WarningKinds() []string {
 }
 
 const (
-	// remindEvery is how often the log has a warning that lasts.
-	remindEvery = 24 * time.Hour
-	// checkEvery is how often the node looks for what only time brings about.
-	checkEvery = time.Minute
+	// reminderInterval is how often an active warning is logged again.
+	reminderInterval = 24 * time.Hour
+	// checkInterval is how often the node checks for problems such as expiring certificates.
+	checkInterval = time.Minute
 )
 
-// warnings are what is wrong at the moment. The zero value is ready to use.
+// warnings holds the active warnings, sorted by kind. The zero value is ready to use.
 type warnings struct {
 	mu   sync.Mutex // guards list
 	list []loggedWarning
@@ -50,43 +50,43 @@ type loggedWarning struct {
 	logged time.Time
 }
 
-// Warn says what is wrong, until [Node.EndWarning] is called with the same kind. It may be called again and again: the log has
-// a warning when it begins or its text changes, after a reload, and once a day.
+// Warn sets a warning until [Node.EndWarning] is called with the same kind. It may be called repeatedly. The
+// warning is logged when it is new, when its text changes, after a reload, and once a day.
 func (n *Node) Warn(kind, text string) { n.warn(Warning{kind, text}, time.Now()) }
 
 func (n *Node) warn(w Warning, now time.Time) {
-	if n.lasting.note(w, now) {
+	if n.warnings.set(w, now) {
 		n.log.Warn(w.Text)
 	}
 }
 
-// EndWarning ends the warning of a kind, if there is one, and logs why it is over.
-func (n *Node) EndWarning(kind, why string) {
-	if n.lasting.end(kind) {
-		n.log.Info(why)
+// EndWarning removes the warning of a kind. If there was one, it logs message.
+func (n *Node) EndWarning(kind, message string) {
+	if n.warnings.end(kind) {
+		n.log.Info(message)
 	}
 }
 
-// Warnings returns what is wrong at the moment.
+// Warnings returns the active warnings.
 func (n *Node) Warnings() []Warning {
-	n.lasting.mu.Lock()
-	defer n.lasting.mu.Unlock()
+	n.warnings.mu.Lock()
+	defer n.warnings.mu.Unlock()
 	var all []Warning
-	for _, w := range n.lasting.list {
+	for _, w := range n.warnings.list {
 		all = append(all, w.Warning)
 	}
 	return all
 }
 
-// note adds a warning, and reports whether it is to be logged.
-func (l *warnings) note(w Warning, now time.Time) bool {
+// set adds or replaces a warning, and reports whether to log it.
+func (l *warnings) set(w Warning, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i, found := slices.BinarySearchFunc(l.list, w.Kind, func(w loggedWarning, kind string) int { return cmp.Compare(w.Kind, kind) })
 	if !found {
 		l.list = slices.Insert(l.list, i, loggedWarning{})
 	}
-	if l.list[i].Warning == w && now.Sub(l.list[i].logged) < remindEvery {
+	if l.list[i].Warning == w && now.Sub(l.list[i].logged) < reminderInterval {
 		return false
 	}
 	l.list[i] = loggedWarning{w, now}
@@ -102,7 +102,7 @@ func (l *warnings) end(kind string) bool {
 	return len(l.list) < before
 }
 
-// remind has the log get every warning again that still lasts, the next time that somebody looks.
+// remind makes all warnings due, so that the next check logs them again.
 func (l *warnings) remind() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,12 +111,12 @@ func (l *warnings) remind() {
 	}
 }
 
-// due returns the texts that the log should have again.
-func (l *warnings) due(now time.Time) (texts []string) {
+// takeDue returns the texts that are due for a reminder, and marks them as logged.
+func (l *warnings) takeDue(now time.Time) (texts []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.list {
-		if w := &l.list[i]; now.Sub(w.logged) >= remindEvery {
+		if w := &l.list[i]; now.Sub(w.logged) >= reminderInterval {
 			w.logged = now
 			texts = append(texts, w.Text)
 		}
@@ -124,9 +124,9 @@ func (l *warnings) due(now time.Time) (texts []string) {
 	return texts
 }
 
-// watchWarnings looks for what only time brings about, and repeats what lasts, until ctx ends.
+// watchWarnings calls checkWarnings periodically until ctx ends.
 func (n *Node) watchWarnings(ctx context.Context) {
-	tick := time.NewTicker(checkEvery)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -138,11 +138,11 @@ func (n *Node) watchWarnings(ctx context.Context) {
 	}
 }
 
-// checkWarnings does that once.
+// checkWarnings updates the warnings about certificates and files, and logs the reminders that are due.
 func (n *Node) checkWarnings(now time.Time) {
 	n.checkCertificates(now)
 	n.checkFiles()
-	for _, text := range n.lasting.due(now) {
+	for _, text := range n.warnings.takeDue(now) {
 		n.log.Warn(text)
 	}
 }

@@ -27,9 +27,9 @@ func TestWarnings(t *testing.T) {
 	for range 2 {
 		n.Warn(WarnLogFile, "The disk is full")
 	}
-	n.checkWarnings(time.Now().Add(remindEvery / 2))
+	n.checkWarnings(time.Now().Add(reminderInterval / 2))
 	logged("The disk is full", 1)
-	n.checkWarnings(time.Now().Add(remindEvery + time.Minute))
+	n.checkWarnings(time.Now().Add(reminderInterval + time.Minute))
 	logged("The disk is full", 2)
 	if err := n.Reload(t.Context(), n.Options()); err != nil {
 		t.Fatal(err)

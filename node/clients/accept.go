@@ -69,11 +69,9 @@ func (c *client) sendInfo() { c.SendLine(c.firstInfo()) }
 // sendRefusalInfo sends INFO to a refused client. It lists other servers, and libraries expect it before an
 // error.
 //
-// The line ends without a carriage return. Most libraries accept that and read the error that follows. After
-// a
-// complete INFO, the JavaScript library would ignore both the error and the close, and wait for 20 s. This
-// way it
-// tries the next server at once.
+// The line ends without a carriage return. Most libraries accept that and read the error that follows. After a
+// complete INFO, the JavaScript library would ignore both the error and the close, and wait for 20 s. This way
+// it tries the next server at once.
 func (c *client) sendRefusalInfo() {
 	c.SendLine(append(bytes.TrimRight(c.firstInfo(), "\r\n"), '\n'))
 }

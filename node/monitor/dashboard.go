@@ -87,7 +87,7 @@ func (d *dashboard) overview(ctx context.Context, history bool) ([]byte, error) 
 	n := d.monitor.source.Node()
 	o := overview{
 		Name:     n.Name(),
-		Cluster:  n.GivenClusterName(),
+		Cluster:  n.ConfiguredClusterName(),
 		Servers:  d.monitor.Overview(ctx, history),
 		Degraded: []degradedPair{},
 		Drift:    []Drift{},

@@ -128,7 +128,7 @@ func (s *samples) histogram(name, help string, h *node.Histogram) {
 	desc, _ := s.desc(name, help, nil)
 	buckets := make(map[float64]uint64)
 	sum := uint64(0)
-	for i, bound := range node.TallyBounds() {
+	for i, bound := range node.HistogramBounds() {
 		sum += h.Buckets[i]
 		buckets[bound] = sum
 	}

@@ -158,7 +158,7 @@ func (e *events) publishConns(account string) {
 		return // the global account is implicit and has no limits
 	}
 	for _, subject := range []string{"$SYS.ACCOUNT." + account + ".SERVER.CONNS", "$SYS.SERVER.ACCOUNT." + account + ".CONNS"} {
-		if s.client.Wanted(subject) {
+		if s.client.HasInterest(subject) {
 			stat, _ := s.conns(account)
 			s.publishConns(subject, stat)
 		}
@@ -239,7 +239,7 @@ type disconnectEvent struct {
 func (s *Service) Connected(account string, info func() node.Connection) {
 	s.events.markChanged(account)
 	subject := "$SYS.ACCOUNT." + account + ".CONNECT"
-	if !s.client.Wanted(subject) {
+	if !s.client.HasInterest(subject) {
 		return
 	}
 	c, header := info(), newEventHeader(typeConnect)
@@ -258,7 +258,7 @@ func (s *Service) Refused(info func() node.Connection) {
 }
 
 func (s *Service) queueDisconnect(subject string, info func() node.Connection) {
-	if !s.client.Wanted(subject) {
+	if !s.client.HasInterest(subject) {
 		return
 	}
 	c, header := info(), newEventHeader(typeDisconnect)
@@ -272,12 +272,12 @@ func (s *Service) queueDisconnect(subject string, info func() node.Connection) {
 	})
 }
 
-// LeavesSoon implements [node.SystemService].
-func (s *Service) LeavesSoon() {
+// EnteringLameDuck implements [node.SystemService].
+func (s *Service) EnteringLameDuck() {
 	s.publish("$SYS.SERVER."+s.node.ID()+".LAMEDUCK", func() any { return s.self() })
 }
 
-// Leaves implements [node.SystemService].
-func (s *Service) Leaves() {
+// ShuttingDown implements [node.SystemService].
+func (s *Service) ShuttingDown() {
 	s.publish("$SYS.SERVER."+s.node.ID()+".SHUTDOWN", func() any { return s.self() })
 }

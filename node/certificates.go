@@ -6,19 +6,21 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"shoal/node/certs"
 )
 
-// expiryNotice is how long before its end a certificate is worth a warning. It leaves time for holidays.
+// expiryNotice is how long before a certificate expires the node starts to warn. It allows for holidays.
 const expiryNotice = 14 * 24 * time.Hour
 
-// Certificate is one that the node presents: its own, or one that leads from there to an authority.
+// Certificate is a leaf or intermediate certificate that the node presents.
 type Certificate struct {
-	Use string // who gets it: clients, routes or websocket
+	Use string // the port: clients, routes or websocket
 	*x509.Certificate
 }
 
-// Certificates returns the certificates that the node presents, in the order of their use. Those of the authorities themselves
-// are left out, since nobody looks at them.
+// Certificates returns the certificates that the node presents, ordered by Use. It omits root certificates,
+// because the other side ignores them.
 func (o *Options) Certificates() []Certificate {
 	web := o.WebSocket
 	if web == nil {
@@ -44,7 +46,8 @@ func (o *Options) Certificates() []Certificate {
 	return list
 }
 
-// Problem returns what is wrong with the time for which the certificate is valid, or soon will be; empty is nothing.
+// Problem describes a certificate that is not yet valid, has expired or expires soon. Otherwise it returns
+// "".
 func (c *Certificate) Problem(now time.Time) string {
 	switch begin, end := c.NotBefore, c.NotAfter; {
 	case now.Before(begin):
@@ -57,24 +60,41 @@ func (c *Certificate) Problem(now time.Time) string {
 	return ""
 }
 
-// checkCertificates warns of certificates that others refuse, or soon will.
+// checkCertificates updates the warnings about the validity periods of certificates.
 func (n *Node) checkCertificates(now time.Time) {
 	all := n.options().Certificates()
-	for _, about := range []struct{ use, kind, name string }{
+	for _, port := range []struct{ use, kind, name string }{
 		{"clients", WarnClientCertificate, "The certificate for clients"},
 		{"routes", WarnRouteCertificate, "The certificate for routes"},
 		{"websocket", WarnWebSocketCertificate, "The certificate for WebSocket clients"},
 	} {
 		var problems []string
 		for _, c := range all {
-			if p := c.Problem(now); c.Use == about.use && p != "" {
-				problems = append(problems, fmt.Sprintf("%s (%s) %s", about.name, c.Subject, p))
+			if p := c.Problem(now); c.Use == port.use && p != "" {
+				problems = append(problems, fmt.Sprintf("%s (%s) %s", port.name, c.Subject, p))
 			}
 		}
 		if len(problems) > 0 {
-			n.warn(Warning{about.kind, strings.Join(problems, "; ")}, now)
+			n.warn(Warning{port.kind, strings.Join(problems, "; ")}, now)
 		} else {
-			n.EndWarning(about.kind, about.name+" does not expire soon any more")
+			n.EndWarning(port.kind, port.name+" is no longer close to expiry")
 		}
+	}
+}
+
+// NewTLSOptions returns the options for certificates from [certs.Load], or for a cluster from
+// [certs.LoadMutual].
+func NewTLSOptions(s *certs.Source) *TLSOptions {
+	f := s.Files()
+	return &TLSOptions{
+		Config:         s.Config,
+		Timeout:        f.Timeout,
+		HandshakeFirst: f.HandshakeFirst,
+		HandshakeDelay: f.HandshakeDelay,
+		AllowPlain:     f.AllowPlain,
+		MapUser:        f.VerifyAndMap,
+		CheckKnownURLs: f.CheckKnownURLs,
+		PinnedCerts:    s.Pins(),
+		RateLimit:      f.RateLimit,
 	}
 }
