@@ -72,6 +72,7 @@ func readRequestWith(p *wiretest.Conn, subject, sid, want string) (reply string)
 }
 
 func TestAccountsAreIsolated(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	for _, user := range []string{"B", "C", "$G"} {
 		s := dial(t, n, connectAs(user)+"SUB > 1\r\n")
@@ -83,6 +84,7 @@ func TestAccountsAreIsolated(t *testing.T) {
 }
 
 func TestStreamImport(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	p := dial(t, n, connectAs("A"))
 	for _, tt := range []struct{ sub, pub, want string }{
@@ -115,6 +117,7 @@ func TestStreamImport(t *testing.T) {
 }
 
 func TestStreamImportLimit(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	s := dial(t, n, connectAs("B")+"SUB from.a.news.x q 7\r\nUNSUB 7 2\r\n")
 	s.Sync()
@@ -126,6 +129,7 @@ func TestStreamImportLimit(t *testing.T) {
 }
 
 func TestServiceImport(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	service := dial(t, n, connectAs("A")+"SUB help 1\r\nSUB list.* 2\r\n")
 	service.Sync()
@@ -156,6 +160,7 @@ func TestServiceImport(t *testing.T) {
 
 // TestRequestInfo checks that a client's headers reach the service, except a forged Nats-Request-Info.
 func TestRequestInfo(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	service := dial(t, n, connectAs("A")+"SUB help 1\r\n")
 	service.Sync()
@@ -181,6 +186,7 @@ func TestRequestInfo(t *testing.T) {
 }
 
 func TestRequestInfoThroughAccounts(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: []AccountOptions{
 		{Name: "A", Exports: []Export{{Subject: "a", Service: true}}},
 		{Name: "B", Exports: []Export{{Subject: "b", Service: true}}, Imports: []Import{{Account: "A", Subject: "a", Service: true, To: "b"}}},
@@ -194,6 +200,7 @@ func TestRequestInfoThroughAccounts(t *testing.T) {
 
 // TestStreamedResponseEnds checks that an empty or undeliverable message ends a streamed response.
 func TestStreamedResponseEnds(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	service := dial(t, n, connectAs("A")+"SUB list.* 1\r\n")
 	service.Sync()
@@ -217,6 +224,7 @@ func TestStreamedResponseEnds(t *testing.T) {
 
 // TestResponseWithReplySubject checks that the requester can reply once to a response from another account.
 func TestResponseWithReplySubject(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	service := dial(t, n, connectAs("A")+"SUB help 1\r\nSUB more 2\r\n")
 	service.Sync()
@@ -237,6 +245,7 @@ func TestResponseWithReplySubject(t *testing.T) {
 
 // TestMappingOfExporter checks that the exporting account's mappings apply to imported requests.
 func TestMappingOfExporter(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: []AccountOptions{
 		{
 			Name:     "A",
@@ -253,6 +262,7 @@ func TestMappingOfExporter(t *testing.T) {
 }
 
 func TestServiceImportWithoutService(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	client := dial(t, n, connectAs("B")+"SUB inbox.* 9\r\nPUB a.help inbox.1 2\r\nhi\r\n")
 	client.Want(noResponders("inbox.1 9", "a.help"))
@@ -262,6 +272,7 @@ func TestServiceImportWithoutService(t *testing.T) {
 }
 
 func TestMapping(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	s := dial(t, n, connectAs("B")+"SUB new.* 1\r\nSUB old.* 2\r\nPUB old.x 2\r\nhi\r\n")
 	s.Want(wiretest.Msg("new.x", "1", "hi"))
@@ -272,6 +283,7 @@ func TestMapping(t *testing.T) {
 
 // TestMappingAndPermissions checks that publish permissions apply to the mapped subject, not the original.
 func TestMappingAndPermissions(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{
 		Authenticator: users(t,
 			auth.User{Name: "from", Permissions: allowOnly([]string{"old"}, nil)},
@@ -288,6 +300,7 @@ func TestMappingAndPermissions(t *testing.T) {
 }
 
 func TestAccountLimits(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	s := dial(t, n, connectAs("B")+"SUB a 1\r\nSUB b 2\r\nSUB c 3\r\n")
 	s.Sync()
@@ -303,6 +316,7 @@ func TestAccountLimits(t *testing.T) {
 
 // TestTrafficStaysWithItsAccount checks the counters when a client logs in again to another account.
 func TestTrafficStaysWithItsAccount(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	p := dial(t, n, connectAs("A")+"SUB x 1\r\nPUB x 3\r\nabc\r\n"+connectAs("C")+"PUB y 1\r\n1\r\nPUB y 1\r\n2\r\n"+connectAs("A")+"PUB x 2\r\nab\r\n")
 	p.Want(wiretest.Msg("x", "1", "abc"))

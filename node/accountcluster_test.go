@@ -10,6 +10,7 @@ import (
 // TestAccountsAcrossMesh places the exporter and the importer on every pair of nodes. A third account must
 // receive nothing.
 func TestAccountsAcrossMesh(t *testing.T) {
+	t.Parallel()
 	var nodes []*Node
 	for i := range 3 {
 		nodes = append(nodes, startTenantPeer(t, fmt.Sprintf("n%d", i), nodes))
@@ -48,6 +49,7 @@ func TestAccountsAcrossMesh(t *testing.T) {
 // TestResponsesReachOtherNodes subscribes to the reply subject on other nodes than the requester's, as a
 // client does after it reconnects.
 func TestResponsesReachOtherNodes(t *testing.T) {
+	t.Parallel()
 	var nodes []*Node
 	for i := range 3 {
 		nodes = append(nodes, startTenantPeer(t, fmt.Sprintf("n%d", i), nodes))

@@ -10,6 +10,7 @@ import (
 )
 
 func TestAlive(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	dial(t, n, "PING\r\n")
 	wiretest.Eventually(t, "the client is accepted", func() bool { return n.clients.Stats().Connections == 1 })

@@ -27,6 +27,7 @@ func clientNames(page []Connection) (names string) {
 }
 
 func TestConnections(t *testing.T) {
+	t.Parallel()
 	users := make([]auth.User, 3)
 	for i, name := range []string{"a", "b", "c"} {
 		users[i] = auth.User{Name: name, Password: "x", Account: "ONE"}
@@ -116,6 +117,7 @@ func TestConnections(t *testing.T) {
 }
 
 func TestCloseReasons(t *testing.T) {
+	t.Parallel()
 	a, err := auth.New(auth.Config{Token: "secret"})
 	if err != nil {
 		t.Fatal(err)
@@ -144,6 +146,7 @@ func TestCloseReasons(t *testing.T) {
 }
 
 func TestSubscriptions(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	one := dial(t, n, wiretest.ConnectQuiet+"SUB a.* 1\r\nSUB a.b 2\r\nSUB c 3\r\nUNSUB 3 5\r\nPING\r\n")
 	one.Want("PONG\r\n")
@@ -184,6 +187,7 @@ func TestSubscriptions(t *testing.T) {
 }
 
 func TestDeliveryHistograms(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	all := make([]*wiretest.Conn, 3)
 	for i := range all {

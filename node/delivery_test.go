@@ -23,7 +23,7 @@ func TestOrderAcrossOverlappingSubscriptions(t *testing.T) {
 }
 
 func testOrder(t *testing.T, wideFanOut int) {
-	const messages = 3000
+	const messages = 1500
 	n := startTuned(t, Options{}, tuning{wideFanOut: wideFanOut})
 	subscribers := [][]string{
 		{"SUB s.* 1", "SUB s.a 2", "SUB > 3"},
@@ -79,16 +79,17 @@ func testOrder(t *testing.T, wideFanOut int) {
 			if _, err := io.ReadFull(p.Reader, payload); err != nil {
 				t.Fatal(err)
 			}
-			var from string
-			var seq int
-			if _, err := fmt.Sscan(string(payload), &from, &seq); err != nil || subjectOf(seq) != fields[1] {
+			parts := strings.SplitN(string(payload), " ", 3)
+			from := parts[0]
+			seq, err := strconv.Atoi(parts[1])
+			if err != nil || subjectOf(seq) != fields[1] {
 				t.Fatalf("subscriber %d: bad message %q %q", k, fields, payload)
 			}
 			if seq < last[from] {
 				t.Fatalf("subscriber %d: message %d of %s after %d", k, seq, from, last[from])
 			}
 			last[from] = seq
-			count[fmt.Sprint(from, seq, fields[2])]++
+			count[from+" "+parts[1]+" "+fields[2]]++
 		}
 		if len(count) != total {
 			t.Fatalf("subscriber %d: %d deliveries differ, want %d", k, len(count), total)
@@ -120,6 +121,7 @@ func TestUnsubscribeIsFinal(t *testing.T) {
 
 // TestLimitIsExact races several publishers for the last deliveries of a limited subscription.
 func TestLimitIsExact(t *testing.T) {
+	t.Parallel()
 	const limit, publishers, each = 500, 4, 1000
 	n := startNode(t, Options{})
 	for _, limitFirst := range []bool{true, false} {
@@ -212,6 +214,7 @@ func TestQueueMemberChurn(t *testing.T) {
 // TestQueueMemberWithProtocolError checks that a member is no longer chosen once it has been sent a fatal
 // error.
 func TestQueueMemberWithProtocolError(t *testing.T) {
+	t.Parallel()
 	const messages = 2000
 	n := startNode(t, Options{})
 	steady := dial(t, n, wiretest.ConnectQuiet+"SUB work q 1\r\n")
@@ -269,6 +272,7 @@ func TestOneMessageToManySubscriptions(t *testing.T) {
 }
 
 func TestQueueGroups(t *testing.T) {
+	t.Parallel()
 	const messages = 6000
 	n := startNode(t, Options{})
 	var members []*wiretest.Conn

@@ -35,6 +35,7 @@ func stateOf(n *Node, id string) membership.State {
 }
 
 func TestDrainAndUndrain(t *testing.T) {
+	t.Parallel()
 	nodes := startDrainable(t, 3, time.Millisecond)
 	a, b := nodes[0], nodes[1]
 	stay := dial(t, a, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
@@ -89,6 +90,7 @@ func TestDrainAndUndrain(t *testing.T) {
 
 // TestUndrainKeepsClients cancels a drain before it closes any client.
 func TestUndrainKeepsClients(t *testing.T) {
+	t.Parallel()
 	nodes := startDrainable(t, 2, time.Hour)
 	a, b := nodes[0], nodes[1]
 	in := dial(t, b, wiretest.ConnectQuiet+"SUB work crew 1\r\n")
@@ -128,6 +130,7 @@ func TestUndrainKeepsClients(t *testing.T) {
 
 // TestDrainAllAtOnce drains all nodes at the same moment. At most one may succeed.
 func TestDrainAllAtOnce(t *testing.T) {
+	t.Parallel()
 	nodes := startDrainable(t, 4, time.Hour)
 	for range 5 {
 		errs := make(chan error)
@@ -164,6 +167,7 @@ func TestDrainAllAtOnce(t *testing.T) {
 }
 
 func TestLameDuckAfterDrain(t *testing.T) {
+	t.Parallel()
 	nodes := startDrainable(t, 2, 100*time.Millisecond)
 	b := nodes[1]
 	p := dial(t, b, wiretest.ConnectQuiet)

@@ -8,6 +8,7 @@ import (
 )
 
 func TestDrift(t *testing.T) {
+	t.Parallel()
 	alike := startMembers(t, 2)
 	other := startNode(t, Options{ServerName: "x", MaxPayload: 2 << 20, Cluster: ClusterOptions{
 		Host: "127.0.0.1", Port: RandomPort, GossipProfile: membership.Local, Join: []string{alike[0].ClusterAddr().String()}}})

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"flag"
@@ -35,7 +36,8 @@ func startNode(t testing.TB, opts Options, tune ...func(*Node)) *Node {
 func startTuned(t testing.TB, opts Options, settings tuning, tune ...func(*Node)) *Node {
 	t.Helper()
 	opts.Host, opts.Port = cmp.Or(opts.Host, "127.0.0.1"), RandomPort
-	settings.noQueueWatch = true // its pings would disturb tests that expect exact bytes
+	opts.AuthTimeout = cmp.Or(opts.AuthTimeout, wiretest.Timeout) // the default is too short for a busy machine
+	settings.noQueueWatch = true                                  // its pings would disturb tests that expect exact bytes
 	settings.firstPing, settings.loginLimiter = time.Hour, auth.NewLimiter()
 	settings.firstRoutePing, settings.idleRoutePing = time.Hour, time.Hour
 	n, err := newNode(opts, settings)
@@ -201,4 +203,16 @@ func waitForEmptyAccounts(t *testing.T, n *Node) {
 	wiretest.Eventually(t, "no account counts a client", func() bool {
 		return !slices.ContainsFunc(n.broker.AccountStates(), func(a pubsub.AccountState) bool { return a.Connections != 0 })
 	})
+}
+
+// sendLarge sends a command with a payload of the given size, without building the payload in memory.
+func sendLarge(p *wiretest.Conn, command string, size int) {
+	p.T.Helper()
+	p.Send(fmt.Sprintf("%s %d\r\n", command, size))
+	for chunk := bytes.Repeat([]byte("x"), 64<<10); size > 0; size -= len(chunk) {
+		if _, err := p.Conn.Write(chunk[:min(size, len(chunk))]); err != nil {
+			p.T.Fatal(err)
+		}
+	}
+	p.Send("\r\n")
 }

@@ -38,7 +38,7 @@ func newPKI(t testing.TB) *pki {
 // mutual returns cluster TLS options with the certificate c.
 func (p *pki) mutual(c certtest.Certificate, tune func(*certs.Files)) *TLSOptions {
 	p.t.Helper()
-	f := certs.Files{CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: p.authority.CAFile}
+	f := certs.Files{CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: p.authority.CAFile, Timeout: wiretest.Timeout}
 	if tune != nil {
 		tune(&f)
 	}
@@ -61,7 +61,7 @@ func (p *pki) issue(name string) certtest.Certificate {
 // options returns TLS options with the server certificate. If tune is not nil, it changes the settings first.
 func (p *pki) options(tune func(*certs.Files)) *TLSOptions {
 	p.t.Helper()
-	f := certs.Files{CertFile: p.server.CertFile, KeyFile: p.server.KeyFile, CAFile: p.authority.CAFile}
+	f := certs.Files{CertFile: p.server.CertFile, KeyFile: p.server.KeyFile, CAFile: p.authority.CAFile, Timeout: wiretest.Timeout}
 	if tune != nil {
 		tune(&f)
 	}

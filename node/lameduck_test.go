@@ -11,6 +11,7 @@ import (
 
 // TestLameDuck checks the notifications that clients and peers receive in lame duck mode.
 func TestLameDuck(t *testing.T) {
+	t.Parallel()
 	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil, func(n *Node) {
 		setLameDuck(n, 2*time.Second, 2*time.Second)
 	})
@@ -44,6 +45,7 @@ func TestLameDuck(t *testing.T) {
 
 // TestLameDuckWithoutClients checks that lame duck mode ends as soon as the last client leaves.
 func TestLameDuckWithoutClients(t *testing.T) {
+	t.Parallel()
 	n := startPeer(t, "n", ClusterOptions{}, nil, func(n *Node) {
 		setLameDuck(n, 2*time.Hour, time.Hour)
 	})

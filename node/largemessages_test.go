@@ -88,6 +88,7 @@ func TestStalledPublishersAreEvicted(t *testing.T) {
 
 // TestMessageLargerThanInboundBudget checks that a message is accepted even if it exceeds the whole budget.
 func TestMessageLargerThanInboundBudget(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{PendingBudget: 1 << 20})
 	p := dial(t, n, wiretest.ConnectQuiet)
 	for range 2 {

@@ -48,6 +48,7 @@ func TestShutdownClosesClientsWithoutError(t *testing.T) {
 }
 
 func TestContextEndsNode(t *testing.T) {
+	t.Parallel()
 	n, err := New(Options{Host: "127.0.0.1", Port: RandomPort})
 	if err != nil {
 		t.Fatal(err)
@@ -64,6 +65,7 @@ func TestContextEndsNode(t *testing.T) {
 }
 
 func TestShutdownGivesUpOnConsumersThatDoNotRead(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n").Sync()
 	p := dial(t, n, wiretest.ConnectQuiet)
@@ -79,6 +81,7 @@ func TestShutdownGivesUpOnConsumersThatDoNotRead(t *testing.T) {
 }
 
 func TestStartReportsOccupiedPort(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	port := n.Addr().(*net.TCPAddr).Port
 	m, err := New(Options{Host: "127.0.0.1", Port: port})
@@ -92,6 +95,7 @@ func TestStartReportsOccupiedPort(t *testing.T) {
 }
 
 func TestTraceHidesSecrets(t *testing.T) {
+	t.Parallel()
 	var log wiretest.Log
 	n := startNode(t, Options{
 		MaxTracedPayload: 4,
@@ -116,6 +120,7 @@ func TestTraceHidesSecrets(t *testing.T) {
 }
 
 func TestInProcessConn(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	nc, err := n.InProcessConn()
 	if err != nil {
@@ -134,6 +139,7 @@ func TestInProcessConn(t *testing.T) {
 
 // TestConnectionChurn checks that short-lived connections leave no state behind.
 func TestConnectionChurn(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	var wg sync.WaitGroup
 	for i := range 200 {
@@ -196,6 +202,7 @@ func TestReady(t *testing.T) {
 
 // TestReadyTimeout checks that a silent peer delays the start only until the timeout.
 func TestReadyTimeout(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0") // never responds
 	if err != nil {
 		t.Fatal(err)

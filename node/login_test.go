@@ -81,7 +81,6 @@ func TestGuessingCausesNoLockout(t *testing.T) {
 	}
 	for name, secret := range map[string]string{"clear": "p", "hashed": string(hash)} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			n := startNode(t, Options{Authenticator: users(t,
 				auth.User{Name: "victim", Password: secret}, auth.User{Name: "other", Password: secret})})
 			startGuessing(t, n, "127.0.0.2", "victim")
@@ -126,6 +125,7 @@ func TestManyUsersAtOnce(t *testing.T) {
 // TestGuessesAreRateLimited sends many wrong credentials from one address at once. Only a few password
 // guesses get a response. All token guesses get one, but after a delay.
 func TestGuessesAreRateLimited(t *testing.T) {
+	t.Parallel()
 	const guesses = 100
 	user := mustUsers(t, auth.Config{User: "u", Password: "p"})
 	for _, tt := range []struct {
@@ -150,6 +150,9 @@ func TestGuessesAreRateLimited(t *testing.T) {
 				p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 				if got, _ := io.ReadAll(p.Reader); len(got) > 0 {
 					answered++
+					if string(got) != authViolation {
+						t.Errorf("got %q, want %q", got, authViolation)
+					}
 				}
 			}
 			took := time.Since(start)
@@ -170,6 +173,7 @@ func TestGuessesAreRateLimited(t *testing.T) {
 // TestFirstLoginsDuringGuessing simulates a restart: many clients log in for the first time from the address
 // of an attacker. Each must succeed at the first attempt.
 func TestFirstLoginsDuringGuessing(t *testing.T) {
+	t.Parallel()
 	list := make([]auth.User, 100)
 	for i := range list {
 		list[i] = auth.User{Name: fmt.Sprint("u", i), Password: "p"}
@@ -201,6 +205,7 @@ func TestFirstLoginsDuringGuessing(t *testing.T) {
 // TestSecondLoginThatFails checks that the delay after a failed second login does not hold back earlier
 // messages.
 func TestSecondLoginThatFails(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"})})
 	for range 30 {
 		n.tuning.loginLimiter.RecordFailure("127.0.0.1", time.Now())
@@ -214,6 +219,7 @@ func TestSecondLoginThatFails(t *testing.T) {
 // TestSilentConnectionsAreEvicted floods a node with silent connections from one address. Clients from other
 // addresses can still log in, and they stay connected.
 func TestSilentConnectionsAreEvicted(t *testing.T) {
+	t.Parallel()
 	const limit = 10
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), MaxConnections: limit, AuthTimeout: wiretest.Timeout})
 	flood := func() {
@@ -241,6 +247,7 @@ func TestSilentConnectionsAreEvicted(t *testing.T) {
 // TestReloadLowersConnectionLimit checks that unauthenticated connections are closed first, then the newest
 // clients.
 func TestReloadLowersConnectionLimit(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "u"}), AuthTimeout: wiretest.Timeout})
 	silent := dial(t, n, "")
 	first := dial(t, n, login("u", "p"))
@@ -256,6 +263,7 @@ func TestReloadLowersConnectionLimit(t *testing.T) {
 }
 
 func TestAuthentication(t *testing.T) {
+	t.Parallel()
 	users, err := auth.New(auth.Config{User: "u", Password: "p"})
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestMeshFromOneSeed(t *testing.T) {
+	t.Parallel()
 	nodes := startMesh(t, 5)
 	var subs []*wiretest.Conn
 	for _, n := range nodes {
@@ -36,6 +37,7 @@ func TestMeshFromOneSeed(t *testing.T) {
 
 // TestQueueGroupAcrossMesh checks that exactly one member in the cluster receives each message.
 func TestQueueGroupAcrossMesh(t *testing.T) {
+	t.Parallel()
 	nodes := startMesh(t, 3)
 	var members []*wiretest.Conn
 	for _, n := range nodes {
@@ -88,6 +90,7 @@ func TestQueueGroupAcrossMesh(t *testing.T) {
 
 // TestClientsLearnServerURLs checks the INFO that clients receive when a server joins or leaves.
 func TestClientsLearnServerURLs(t *testing.T) {
+	t.Parallel()
 	a := startPeer(t, "a", ClusterOptions{}, nil)
 	p := dial(t, a, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
 	p.Want("PONG\r\n")
@@ -124,6 +127,7 @@ func TestDuplicateNameStopsTheNewcomer(t *testing.T) {
 }
 
 func TestStatusOfPeer(t *testing.T) {
+	t.Parallel()
 	nodes := startMesh(t, 2)
 	if s, err := nodes[0].StatusOf(t.Context(), nodes[1].ID()); err != nil || s.Settings["limits"]["max_payload"] != "1048576" {
 		t.Errorf("status %+v, %v", s, err)
@@ -131,6 +135,7 @@ func TestStatusOfPeer(t *testing.T) {
 }
 
 func TestClusterLoginsDoNotDelayClients(t *testing.T) {
+	t.Parallel()
 	n := startPeer(t, "n", secretCluster(), nil)
 	var guessers []*wiretest.Conn
 	for range 40 {

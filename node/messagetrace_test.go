@@ -16,6 +16,7 @@ import (
 
 // TestTraceAtPeers sends traced messages to peers with and without support for tracing.
 func TestTraceAtPeers(t *testing.T) {
+	t.Parallel()
 	const dest, only, hop = "Nats-Trace-Dest: to", "Nats-Trace-Only: 1", "Nats-Trace-Hop: 1"
 	routed := func(headers ...string) string { return wiretest.HMsg("$G x", "hi", headers...) }
 	for _, tt := range []struct {
@@ -68,6 +69,7 @@ func TestTraceAtPeers(t *testing.T) {
 // TestInvalidTraceDestinations checks that trace destinations that a peer might reject are ignored, whether a
 // client or a peer sends them.
 func TestInvalidTraceDestinations(t *testing.T) {
+	t.Parallel()
 	e := new(echoService)
 	n := startLone(t, withService(e))
 	e.waitReady(t)
@@ -94,6 +96,7 @@ func TestInvalidTraceDestinations(t *testing.T) {
 // TestTraceDestinationPermissions checks that publish permissions apply to every subject that the trace
 // destination can be mapped to.
 func TestTraceDestinationPermissions(t *testing.T) {
+	t.Parallel()
 	e := new(echoService)
 	n := startNode(t, Options{
 		Authenticator: users(t, auth.User{Name: "u", Permissions: allowOnly([]string{"x", "ok.>", "in.*"}, nil)}),
@@ -129,6 +132,7 @@ func TestTraceDestinationPermissions(t *testing.T) {
 
 // TestTraceBeforeInfo exchanges traced messages with a peer that has not sent INFO yet.
 func TestTraceBeforeInfo(t *testing.T) {
+	t.Parallel()
 	e := new(echoService)
 	n := startLone(t, withService(e))
 	e.waitReady(t)
@@ -145,6 +149,7 @@ func TestTraceBeforeInfo(t *testing.T) {
 
 // TestTraceOnlyLeavesNoPendingReplies traces requests to another account without delivering them.
 func TestTraceOnlyLeavesNoPendingReplies(t *testing.T) {
+	t.Parallel()
 	e := new(echoService)
 	accounts := tenants()
 	accounts[0].Exports[3].AllowTrace = true // the export list.*
@@ -183,6 +188,7 @@ func TestTraceOnlyLeavesNoPendingReplies(t *testing.T) {
 // TestTraceSampling checks that a share of the messages with a Traceparent header is traced, and that the
 // rest are marked as not traced.
 func TestTraceSampling(t *testing.T) {
+	t.Parallel()
 	const messages = 2_000
 	e := new(echoService)
 	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: []AccountOptions{
@@ -209,6 +215,7 @@ func TestTraceSampling(t *testing.T) {
 
 // TestTraceWithoutService checks that a node without a system service ignores trace headers.
 func TestTraceWithoutService(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	nc, err := net.Dial("tcp", n.ClusterAddr().String())
 	if err != nil {

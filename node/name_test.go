@@ -14,6 +14,7 @@ import (
 )
 
 func TestDefaultNameIsHostAndPort(t *testing.T) {
+	t.Parallel()
 	log := new(wiretest.Log)
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	host, err := os.Hostname()
@@ -30,6 +31,7 @@ func TestDefaultNameIsHostAndPort(t *testing.T) {
 }
 
 func TestHostAndPort(t *testing.T) {
+	t.Parallel()
 	for host, want := range map[string]string{
 		"laptop":                 "laptop:4222",
 		"a_1.example.com":        "a_1.example.com:4222",
@@ -46,6 +48,7 @@ func TestHostAndPort(t *testing.T) {
 // TestGeneratedNamesMayCollide connects a peer with the same host name and port. Neither server has a
 // configured name, so neither has to stop.
 func TestGeneratedNamesMayCollide(t *testing.T) {
+	t.Parallel()
 	n := startPeer(t, "", ClusterOptions{Name: "C"}, nil)
 	id := strings.Repeat("A", 56)
 	p := dialRoute(t, n, fmt.Sprintf(`CONNECT {"name":"%[1]s","cluster":"C"}`+"\r\n"+
@@ -61,6 +64,7 @@ func TestGeneratedNamesMayCollide(t *testing.T) {
 
 // TestMembersWithoutNames checks the names that are shown for unnamed peers.
 func TestMembersWithoutNames(t *testing.T) {
+	t.Parallel()
 	a := startPeer(t, "", ClusterOptions{GossipProfile: membership.Local}, nil)
 	b := startPeer(t, "", ClusterOptions{GossipProfile: membership.Local}, []*Node{a})
 	nodes := []*Node{a, b}
@@ -85,6 +89,7 @@ func TestMembersWithoutNames(t *testing.T) {
 // TestGeneratedClusterNameIsNotLogged starts a node without a cluster name. The generated name is useless in
 // the log, because a peer's name may replace it.
 func TestGeneratedClusterNameIsNotLogged(t *testing.T) {
+	t.Parallel()
 	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	if got := log.String(); strings.Contains(got, n.ClusterName()) || !strings.Contains(got, "Cluster name was not configured") {

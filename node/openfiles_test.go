@@ -21,6 +21,7 @@ const fewFilesEnv = "SHOAL_TEST_FEW_FILES"
 
 // TestFewFiles connects more clients than the server has file descriptors. Each must be served or refused.
 func TestFewFiles(t *testing.T) {
+	t.Parallel()
 	if os.Getenv(fewFilesEnv) != "" {
 		serveWithFewFiles(t)
 		return
@@ -154,6 +155,7 @@ func TestShortLingerWithFewFiles(t *testing.T) {
 
 // TestAccepting checks that Accepting is false only while the connection limit is reached.
 func TestAccepting(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{MaxConnections: 1})
 	if !n.Accepting() {
 		t.Error("an empty node does not accept clients")

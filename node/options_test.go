@@ -7,6 +7,7 @@ import (
 )
 
 func TestValidate(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		opts Options
 		want string // part of the error, or empty
@@ -33,6 +34,7 @@ func TestValidate(t *testing.T) {
 }
 
 func TestAccountErrors(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name     string
 		accounts []AccountOptions
@@ -88,6 +90,7 @@ func TestAccountErrors(t *testing.T) {
 }
 
 func TestWebSocketOptions(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		opts WebSocketOptions
 		want string

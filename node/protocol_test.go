@@ -56,6 +56,7 @@ var dialogues = []struct {
 }
 
 func TestDialogues(t *testing.T) {
+	t.Parallel()
 	for _, d := range dialogues {
 		for _, pieces := range []bool{false, true} {
 			name := d.name
@@ -88,6 +89,7 @@ func TestDialogues(t *testing.T) {
 }
 
 func TestInfoAfterFirstPong(t *testing.T) {
+	t.Parallel()
 	p := dial(t, startNode(t, Options{}), `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\nPING\r\n")
 	p.Want("PONG\r\n")
 	if line := p.Line(); !strings.HasPrefix(line, "INFO {") || !strings.Contains(line, `"connect_info":true`) {
@@ -100,6 +102,7 @@ func TestInfoAfterFirstPong(t *testing.T) {
 // TestInfoComesWithFirstPong checks that the first PONG and the second INFO arrive in one read. Clients treat
 // a separate INFO as a cluster update.
 func TestInfoComesWithFirstPong(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	buf := make([]byte, 4096)
 	for i := range 200 {
@@ -114,6 +117,7 @@ func TestInfoComesWithFirstPong(t *testing.T) {
 }
 
 func TestAdvertiseReachesConnectedClients(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	notified := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")
 	notified.Want("PONG\r\n")
@@ -133,6 +137,7 @@ func TestAdvertiseReachesConnectedClients(t *testing.T) {
 }
 
 func TestHeadersAreStrippedForOldClients(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	old := dial(t, n, `CONNECT {"verbose":false}`+"\r\nSUB a 7\r\n")
 	old.Sync()
@@ -142,6 +147,7 @@ func TestHeadersAreStrippedForOldClients(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		name string
 		opts Options
@@ -174,6 +180,7 @@ func TestLimits(t *testing.T) {
 }
 
 func TestStaleConnection(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{PingInterval: 20 * time.Millisecond})
 	p := dial(t, n, wiretest.ConnectQuiet)
 	p.WantEnd("PING\r\nPING\r\n-ERR 'Stale Connection'\r\n")
@@ -181,6 +188,7 @@ func TestStaleConnection(t *testing.T) {
 }
 
 func TestAnsweringPingKeepsConnection(t *testing.T) {
+	t.Parallel()
 	// Allow many outstanding pings, so that a busy CPU cannot make the connection stale.
 	const out = 100
 	p := dial(t, startNode(t, Options{PingInterval: 10 * time.Millisecond, MaxPingsOut: out}), wiretest.ConnectQuiet)

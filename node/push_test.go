@@ -9,6 +9,7 @@ import (
 // TestPushedMessagesThroughImports sends JetStream push messages from a peer to an exporting account.
 // Importers must see the original subject, whatever the length of the delivery subject.
 func TestPushedMessagesThroughImports(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{
 		ServerName:    "n",
 		Authenticator: accountPerUser{},

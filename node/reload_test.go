@@ -15,6 +15,7 @@ import (
 )
 
 func TestReloadIsAllOrNothing(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, Name: "C"}})
 	before := n.options()
 	tests := []struct {
@@ -53,6 +54,7 @@ func TestReloadIsAllOrNothing(t *testing.T) {
 }
 
 func TestReloadOfANodeThatWasNotStarted(t *testing.T) {
+	t.Parallel()
 	n, err := New(Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -63,6 +65,7 @@ func TestReloadOfANodeThatWasNotStarted(t *testing.T) {
 }
 
 func TestReloadOfLimits(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{MaxPayload: 4})
 	c := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nSUB x 1\r\n")
 	c.Sync()
@@ -90,6 +93,7 @@ func TestReloadOfLimits(t *testing.T) {
 }
 
 func TestReloadOfUsers(t *testing.T) {
+	t.Parallel()
 	accounts := []AccountOptions{{Name: "A"}, {Name: "B"}}
 	list := []auth.User{
 		{Name: "stays", Account: "A"},
@@ -131,6 +135,7 @@ func TestReloadOfUsers(t *testing.T) {
 }
 
 func TestReloadOfPermissions(t *testing.T) {
+	t.Parallel()
 	mayAll := auth.User{Name: "all"}
 	n := startNode(t, Options{Authenticator: users(t, mayAll, auth.User{Name: "u", Permissions: allowOnly([]string{"p"}, []string{"a", "b", "c.>"})})})
 	c := dial(t, n, connectAs("u")+"SUB a 1\r\nSUB b q 2\r\nSUB c.> 3\r\n")
@@ -170,6 +175,7 @@ func TestReloadOfPermissions(t *testing.T) {
 }
 
 func TestReloadOfImports(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	b := dial(t, n, connectAs("B")+"SUB from.a.> 1\r\nSUB > 2\r\n")
 	b.Sync()
@@ -216,6 +222,7 @@ func TestReloadOfImports(t *testing.T) {
 // TestReloadKeepsOtherImports checks that unchanged imports keep their subscriptions, so that they miss no
 // message.
 func TestReloadKeepsOtherImports(t *testing.T) {
+	t.Parallel()
 	n := startTenants(t)
 	dial(t, n, connectAs("B")+"SUB > 1\r\n").Sync()
 	for i, step := range []struct {
@@ -274,6 +281,7 @@ func TestReloadLosesNothing(t *testing.T) {
 
 // TestReloadDuringChurn checks that clients that connect and disconnect during reloads leave no state behind.
 func TestReloadDuringChurn(t *testing.T) {
+	t.Parallel()
 	accounts := tenants()
 	accounts[1].Limits = AccountLimits{}
 	n := startNode(t, Options{Authenticator: users(t, auth.User{Name: "B", Account: "B"}), Accounts: accounts})

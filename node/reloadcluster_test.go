@@ -11,6 +11,7 @@ import (
 )
 
 func TestReloadOfRoutes(t *testing.T) {
+	t.Parallel()
 	lone := func(name string) *Node {
 		return startPeer(t, name, ClusterOptions{Name: "C", NoGossip: true}, nil)
 	}
@@ -44,6 +45,7 @@ func TestReloadOfClusterPassword(t *testing.T) {
 }
 
 func TestReloadOfJoinAndKeys(t *testing.T) {
+	t.Parallel()
 	key := func(b byte) []byte { return []byte(strings.Repeat(string(b), 16)) }
 	alone := func(name string) *Node {
 		return startPeer(t, name, ClusterOptions{Name: "C", GossipProfile: membership.Local, GossipKeys: [][]byte{key('a')}}, nil)

@@ -18,7 +18,6 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"shoal/node/auth"
-	"shoal/node/certs"
 	"shoal/wire"
 	"shoal/wire/wiretest"
 )
@@ -166,10 +165,9 @@ func (c authChange) run(t *testing.T) {
 	var tlsBefore, tlsAfter *TLSOptions
 	if c.tls {
 		p := newPKI(t)
-		longTimeout := func(f *certs.Files) { f.Timeout = wiretest.Timeout }
-		clientTLS, tlsBefore = p.client(""), p.options(longTimeout)
+		clientTLS, tlsBefore = p.client(""), p.options(nil)
 		p.server = p.issue("another")
-		tlsAfter = p.options(longTimeout)
+		tlsAfter = p.options(nil)
 	}
 	before := func(o *Options) {
 		o.Authenticator, o.TLS, o.MaxConnections, o.MaxPayload = c.authenticator(t, c.before), tlsBefore, 1000, 1000
@@ -228,6 +226,7 @@ func (c authChange) run(t *testing.T) {
 // TestReloadAddsNoAuthUser checks that active anonymous clients become the new default user and stay
 // connected.
 func TestReloadAddsNoAuthUser(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{})
 	clients := make([]*wiretest.Conn, 100)
 	for i := range clients {

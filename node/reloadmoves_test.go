@@ -147,6 +147,7 @@ func TestReloadMovesDuringChurn(t *testing.T) {
 // TestReloadMovesInCluster checks that peers learn a moved client's subscriptions before its first request,
 // so that the response arrives.
 func TestReloadMovesInCluster(t *testing.T) {
+	t.Parallel()
 	a := startPeer(t, "a", ClusterOptions{Name: "C"}, nil)
 	b := startPeer(t, "b", ClusterOptions{Name: "C"}, []*Node{a})
 	waitForMesh(t, []*Node{a, b})

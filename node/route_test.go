@@ -12,6 +12,7 @@ import (
 // TestRouteAcceptsLongLines routes the longest subject that a client may use, and then a message for many
 // queue groups with long names.
 func TestRouteAcceptsLongLines(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{MaxControlLine: 1 << 20, Cluster: ClusterOptions{
 		Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\n")
@@ -28,11 +29,12 @@ func TestRouteAcceptsLargeMessages(t *testing.T) {
 	n := startNode(t, Options{MaxPayload: pubsub.MaxRoutedPayload, MaxPending: 2 * pubsub.MaxRoutedPayload, Cluster: ClusterOptions{
 		Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
 	p := joinRoute(t, n, "X")
-	p.Send(fmt.Sprintf("RMSG $G a %d\r\n", size) + strings.Repeat("x", size) + "\r\n")
+	sendLarge(p, "RMSG $G a", size)
 	p.Sync()
 }
 
 func TestInterestIsAnnounced(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB before 1\r\nSUB before crew 2\r\n")
 	c.Sync()
@@ -66,6 +68,7 @@ func TestInterestIsAnnounced(t *testing.T) {
 
 // TestRoutedMessages checks how messages from a peer reach clients.
 func TestRoutedMessages(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB p 1\r\nSUB p q1 2\r\nSUB p q1 3\r\nSUB p q2 4\r\n")
 	c.Sync()
@@ -111,6 +114,7 @@ func TestRoutedMessages(t *testing.T) {
 
 // TestMessagesToPeer checks how messages from a client reach a peer.
 func TestMessagesToPeer(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ name, interest, send, want string }{
 		{"plain", "RS+ $G p\r\n", "PUB p 2\r\nhi\r\n", "RMSG $G p 2\r\nhi\r\n"},
 		{"reply", "RS+ $G p\r\n", "PUB p back 2\r\nhi\r\n", "RMSG $G p back 2\r\nhi\r\n"},
@@ -144,6 +148,7 @@ func TestMessagesToPeer(t *testing.T) {
 
 // TestTwoQueuesAtAPeer checks that a routed message names both queue groups, in any order.
 func TestTwoQueuesAtAPeer(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
 	p.Send("RS+ $G p q1 1\r\nRS+ $G p q2 1\r\nRS+ $G p\r\n")
@@ -186,6 +191,7 @@ func TestManyQueuesAtAPeer(t *testing.T) {
 // TestManyLocalQueues routes a message with enough queue names to use the map lookup. One group has no local
 // member.
 func TestManyLocalQueues(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	const groups = 100
 	send, queues := wiretest.ConnectQuiet, ""
@@ -212,6 +218,7 @@ func TestManyLocalQueues(t *testing.T) {
 }
 
 func TestQueueWeights(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
 	p.Send("RS+ $G p q 1\r\nRS+ $G p q 9\r\n") // the second line replaces the first
@@ -238,6 +245,7 @@ func TestQueueWeights(t *testing.T) {
 // TestBounce routes a message to a queue group whose last local member has left. The node withdraws its
 // interest first, and then sends the message to another peer or back.
 func TestBounce(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB p q1 1\r\nSUB p 2\r\n")
 	c.Sync()
@@ -262,6 +270,7 @@ func TestBounce(t *testing.T) {
 }
 
 func TestNoRespondersAcrossMesh(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB in 1\r\nPUB svc in 0\r\n\r\n")
@@ -279,6 +288,7 @@ func TestNoRespondersAcrossMesh(t *testing.T) {
 
 // TestInterestEndsWithRoute checks that a closed route leaves no interest and no client URL behind.
 func TestInterestEndsWithRoute(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	p := joinRoute(t, n, "X")
 	c := dial(t, n, `CONNECT {"verbose":false,"protocol":1}`+"\r\nPING\r\n")

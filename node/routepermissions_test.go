@@ -14,6 +14,7 @@ func clusterWithPermissions(imports, exports auth.SubjectRules) ClusterOptions {
 }
 
 func TestRouteImports(t *testing.T) {
+	t.Parallel()
 	n := startPeer(t, "n", clusterWithPermissions(auth.SubjectRules{Allow: []string{"a.>"}, Deny: []string{"a.no"}}, auth.SubjectRules{}), nil)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB a.x 1\r\nSUB a.no 2\r\nSUB b 3\r\nSUB a.no q 4\r\n")
 	c.Sync()
@@ -42,6 +43,7 @@ func TestRouteImports(t *testing.T) {
 }
 
 func TestRouteExports(t *testing.T) {
+	t.Parallel()
 	n := startPeer(t, "n", clusterWithPermissions(auth.SubjectRules{}, auth.SubjectRules{Allow: []string{"a.>"}, Deny: []string{"a.no"}}), nil)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB reply 1\r\n")
 	c.Sync()
@@ -61,6 +63,7 @@ func TestRouteExports(t *testing.T) {
 }
 
 func TestRoutePermissionsReload(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB in.a 1\r\nSUB in.b 2\r\n")
 	c.Sync()
@@ -92,6 +95,7 @@ func TestRoutePermissionsReload(t *testing.T) {
 // TestInterestIsRepeated checks that a peer that widens its exports receives the interest that it may have
 // ignored.
 func TestInterestIsRepeated(t *testing.T) {
+	t.Parallel()
 	n := startLone(t)
 	c := dial(t, n, wiretest.ConnectQuiet+"SUB a 1\r\nSUB b 2\r\n")
 	c.Sync()
@@ -122,6 +126,7 @@ func TestInterestIsRepeated(t *testing.T) {
 // TestRoutePermissionsOfMesh checks that a reload on one node is enough to change permissions between shoal
 // nodes.
 func TestRoutePermissionsOfMesh(t *testing.T) {
+	t.Parallel()
 	nodes := startMesh(t, 2)
 	c := dial(t, nodes[0], wiretest.ConnectQuiet+"SUB a 1\r\nSUB b 2\r\n")
 	c.Sync()
@@ -135,6 +140,7 @@ func TestRoutePermissionsOfMesh(t *testing.T) {
 }
 
 func TestRoutePermissionsAreChecked(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		p    *RoutePermissions
 		want string
@@ -151,6 +157,7 @@ func TestRoutePermissionsAreChecked(t *testing.T) {
 
 // TestBounceWithPermissions checks that export permissions apply to bounced messages.
 func TestBounceWithPermissions(t *testing.T) {
+	t.Parallel()
 	n := startPeer(t, "n", clusterWithPermissions(auth.SubjectRules{}, auth.SubjectRules{Deny: []string{"a.no"}}), nil)
 	from, other := joinRoute(t, n, "X"), joinRoute(t, n, "Y")
 	from.Line() // INFO about Y

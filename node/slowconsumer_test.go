@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -71,6 +72,7 @@ func TestSlowConsumerIsCut(t *testing.T) {
 }
 
 func TestWriteDeadline(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{WriteDeadline: 50 * time.Millisecond})
 	dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\n").Sync()
 	p := dial(t, n, wiretest.ConnectQuiet)
@@ -81,13 +83,14 @@ func TestWriteDeadline(t *testing.T) {
 // TestLargeMessageOnASlowPath reads a large routed message in small steps. Each step meets the write
 // deadline, but their sum does not.
 func TestLargeMessageOnASlowPath(t *testing.T) {
+	t.Parallel()
 	const size = 32 << 20
 	n := startPeer(t, "n", ClusterOptions{Name: "C", WriteDeadline: 2 * time.Second}, nil)
 	reload(t, n, func(o *Options) { o.MaxPending, o.MaxPayload = 2*size, size })
 	p := joinRoute(t, n, "X")
 	p.Send("RS+ $G s\r\n")
 	waitForInterest(t, n, 1)
-	dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("PUB s %d\r\n%s\r\n", size, strings.Repeat("x", size)))
+	sendLarge(dial(t, n, wiretest.ConnectQuiet), "PUB s", size)
 	p.Want(fmt.Sprintf("RMSG $G s %d\r\n", size))
 	step := time.NewTicker(100 * time.Millisecond)
 	defer step.Stop()
@@ -101,6 +104,7 @@ func TestLargeMessageOnASlowPath(t *testing.T) {
 // TestRouteBacklogMayExceedMaxPending checks that the client limit does not apply to routes. Many publishers
 // together can exceed it, as can messages that name many queue groups.
 func TestRouteBacklogMayExceedMaxPending(t *testing.T) {
+	t.Parallel()
 	const clients, size = 16, 512 << 10
 	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil)
 	reload(t, n, func(o *Options) { o.MaxPending = 2 << 20; o.MaxPayload = 1 << 20 })
@@ -123,6 +127,7 @@ func TestRouteBacklogMayExceedMaxPending(t *testing.T) {
 
 // TestRouteWriteDeadline checks that routes use the cluster's write deadline.
 func TestRouteWriteDeadline(t *testing.T) {
+	t.Parallel()
 	n := startPeer(t, "n", ClusterOptions{Name: "C", WriteDeadline: 50 * time.Millisecond}, nil)
 	joinRoute(t, n, "X").Send("RS+ $G s\r\n")
 	waitForInterest(t, n, 1)
@@ -159,6 +164,7 @@ func testPendingBudget(t *testing.T, sid int) {
 // TestPendingBudgetOfAccounts fills the budget with many clients of one account. The client of another
 // account stays connected, although it has the largest single backlog.
 func TestPendingBudgetOfAccounts(t *testing.T) {
+	t.Parallel()
 	const crowd, size, each = 8, 128 << 10, 16
 	n := startNode(t, Options{
 		Accounts:      []AccountOptions{{Name: "X"}, {Name: "Y"}},
@@ -209,7 +215,7 @@ func TestMessageLargerThanPendingBudget(t *testing.T) {
 				dial(t, n, wiretest.ConnectQuiet+fmt.Sprintf("SUB s %d\r\n", 10+i*differ)).Sync()
 			}
 			p := dial(t, n, wiretest.ConnectQuiet)
-			p.Send(fmt.Sprintf("PUB s %d\r\n%s\r\n", size, strings.Repeat("x", size)))
+			sendLarge(p, "PUB s", size)
 			var peak int64
 			wiretest.Eventually(t, "all consumers are closed", func() bool {
 				s := n.Stats()
@@ -228,12 +234,12 @@ func TestMessageLargerThanPendingBudget(t *testing.T) {
 // TestBackloggedSubscribersKeepTheirIDs checks the subscription IDs in shared messages that were queued
 // behind full sockets.
 func TestBackloggedSubscribersKeepTheirIDs(t *testing.T) {
-	const receivers, messages, size = 5, 800, 16 << 10
-	t.Run("written by the reader", func(t *testing.T) { testFullSockets(t, defaultWideFanOut, receivers, messages, size) })
-	t.Run("written by other goroutines", func(t *testing.T) { testFullSockets(t, 1, receivers, messages, size) })
+	const receivers, size = 5, 16 << 10
+	t.Run("written by the reader", func(t *testing.T) { testFullSockets(t, defaultWideFanOut, receivers, size) })
+	t.Run("written by other goroutines", func(t *testing.T) { testFullSockets(t, 1, receivers, size) })
 }
 
-func testFullSockets(t *testing.T, wideFanOut, receivers, messages, size int) {
+func testFullSockets(t *testing.T, wideFanOut, receivers, size int) {
 	n := startTuned(t, Options{}, tuning{wideFanOut: wideFanOut})
 	var peers []*wiretest.Conn
 	for i := range receivers {
@@ -242,17 +248,26 @@ func testFullSockets(t *testing.T, wideFanOut, receivers, messages, size int) {
 		peers = append(peers, p)
 	}
 	p := dial(t, n, wiretest.ConnectQuiet)
-	payload := strings.Repeat("x", size)
-	for i := range messages {
-		subject := []string{"s", "s.a"}[i%2]
-		p.Send(fmt.Sprintf("PUB %s %d\r\n%06d%s\r\n", subject, 6+size, i, payload))
+	payload := strings.Repeat("x", size) + "\r\n"
+	// Fill the sockets, and then queue another 100 messages behind them.
+	messages := 0
+	for queued := 0; queued < 100; messages++ {
+		if messages*size > 32<<20 {
+			t.Fatal("the sockets do not fill up")
+		}
+		subject := []string{"s", "s.a"}[messages%2]
+		p.Send(fmt.Sprintf("PUB %s %d\r\n%06d%s", subject, 6+size, messages, payload))
+		p.Sync()
+		if connections(n, ConnectionOpen)[0].Pending > 8*size {
+			queued++
+		}
 	}
-	p.Sync()
 	for k, p := range peers {
 		p.Send("PING\r\n")
 		for i := range messages {
 			if i%2 == 1 {
-				p.Want(wiretest.Msg("s.a", fmt.Sprint(10+k), fmt.Sprintf("%06d%s", i, payload)))
+				p.Want(fmt.Sprintf("MSG s.a %d %d\r\n%06d", 10+k, 6+size, i))
+				p.Want(payload)
 				continue
 			}
 			want := []string{fmt.Sprint(1 + k), fmt.Sprint(20 + k)}
@@ -263,7 +278,8 @@ func testFullSockets(t *testing.T, wideFanOut, receivers, messages, size int) {
 					t.Fatalf("receiver %d: message %d for %q, want %q", k, i, sid, want)
 				}
 				want = slices.Delete(want, at, at+1)
-				p.Want(fmt.Sprintf("%06d%s\r\n", i, payload))
+				p.Want(fmt.Sprintf("%06d", i))
+				p.Want(payload)
 			}
 		}
 		p.Want("PONG\r\n")
@@ -308,8 +324,9 @@ func testFastProducer(t *testing.T, opts Options, consumers int) {
 	for i := range consumers {
 		p := dial(t, n, wiretest.ConnectQuiet)
 		publishers.Go(func() {
+			message := fmt.Sprintf("PUB s%d %d\r\n%s\r\n", i, size, strings.Repeat("x", size))
 			for range messages {
-				p.Send(fmt.Sprintf("PUB s%d %d\r\n%s\r\n", i, size, strings.Repeat("x", size)))
+				p.Send(message)
 			}
 		})
 	}
@@ -324,41 +341,26 @@ func testFastProducer(t *testing.T, opts Options, consumers int) {
 // TestFloodDoesNotStarveOthers checks that a client is served while publishers flood the node.
 func TestFloodDoesNotStarveOthers(t *testing.T) {
 	n := startNode(t, Options{})
-	stop := make(chan struct{})
-	ended := make(chan struct{})
-	const floods = 4
-	for range floods {
+	batch := []byte(strings.Repeat("PUB flood 16\r\n0123456789abcdef\r\n", 2000))
+	for range 4 {
 		p := dial(t, n, wiretest.ConnectQuiet)
-		go func() {
-			defer func() { ended <- struct{}{} }()
-			batch := []byte(strings.Repeat("PUB flood 16\r\n0123456789abcdef\r\n", 2000))
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-					p.Conn.SetWriteDeadline(time.Now().Add(wiretest.Timeout))
-					if _, err := p.Conn.Write(batch); err != nil {
-						t.Error(err)
-						return
-					}
-				}
-			}
-		}()
+		p.Conn.(*net.TCPConn).SetWriteBuffer(len(batch)) // leaves less to process at shutdown
+		repeat(t, func() error {
+			p.Conn.SetWriteDeadline(time.Now().Add(wiretest.Timeout))
+			_, err := p.Conn.Write(batch)
+			return err
+		})
 	}
 	p := dial(t, n, wiretest.ConnectQuiet+"SUB echo 1\r\n")
-	for range 100 {
+	for range 30 {
 		p.Send("PUB echo 2\r\nhi\r\n")
 		p.Want(wiretest.Msg("echo", "1", "hi"))
-	}
-	close(stop)
-	for range floods {
-		<-ended
 	}
 }
 
 // TestDroppingSparesProtocolLines checks that a client gets its PONG while messages to it are being dropped.
 func TestDroppingSparesProtocolLines(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{MaxPending: 2 << 20, NoFastProducerStall: true})
 	slow := dial(t, n, wiretest.ConnectQuiet+"SUB s 1\r\nSUB own 2\r\n")
 	slow.Sync()

@@ -74,6 +74,7 @@ func (e *echoService) waitReady(t *testing.T) {
 }
 
 func TestSystemRequests(t *testing.T) {
+	t.Parallel()
 	e := new(echoService)
 	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: tenants()}, withService(e))
 	e.waitReady(t)
@@ -99,6 +100,7 @@ func TestSystemRequests(t *testing.T) {
 
 // TestOversizedResponseKeepsRoute checks that a system message above the route's payload limit is not sent.
 func TestOversizedResponseKeepsRoute(t *testing.T) {
+	t.Parallel()
 	e := new(echoService)
 	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil, withService(e))
 	e.waitReady(t)
@@ -120,6 +122,7 @@ func TestOversizedResponseKeepsRoute(t *testing.T) {
 // TestSystemImports checks that an account can query only itself. The service reads the account from the
 // subject.
 func TestSystemImports(t *testing.T) {
+	t.Parallel()
 	var subjects atomic.Value
 	e := new(echoService)
 	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: tenants()}, withService(e))
@@ -139,6 +142,7 @@ func TestSystemImports(t *testing.T) {
 }
 
 func TestSystemAcrossNodes(t *testing.T) {
+	t.Parallel()
 	e, f := new(echoService), new(echoService)
 	opts := Options{Authenticator: accountPerUser{}, Accounts: tenants()}
 	opts.Cluster = ClusterOptions{Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}
@@ -169,6 +173,7 @@ func TestSystemAcrossNodes(t *testing.T) {
 
 // TestSystemOverload checks that requests to a blocked service are dropped without stalling the publisher.
 func TestSystemOverload(t *testing.T) {
+	t.Parallel()
 	e := &echoService{block: make(chan struct{})}
 	n := startNode(t, Options{Authenticator: accountPerUser{}, MaxPending: 1 << 20}, withService(e))
 	e.waitReady(t)
@@ -193,6 +198,7 @@ func TestSystemOverload(t *testing.T) {
 }
 
 func TestSystemEvents(t *testing.T) {
+	t.Parallel()
 	e := new(echoService)
 	users, err := auth.New(auth.Config{Users: []auth.User{{Name: "A", Password: "p", Account: "A"}}})
 	if err != nil {
@@ -249,6 +255,7 @@ func TestSystemEvents(t *testing.T) {
 }
 
 func TestSubscribers(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{Authenticator: accountPerUser{}, Accounts: tenants()})
 	if _, ok := n.Subscribers("A", "x", ""); ok {
 		t.Error("got a count for an account without clients")
@@ -268,6 +275,7 @@ func TestSubscribers(t *testing.T) {
 }
 
 func TestSystemExports(t *testing.T) {
+	t.Parallel()
 	for subject, ok := range map[string]bool{
 		"$SYS.REQ.ACCOUNT.A.CONNZ":   true,
 		"$SYS.REQ.ACCOUNT.A.STATZ":   true,

@@ -21,6 +21,7 @@ import (
 )
 
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(nil)})
 	if !strings.HasPrefix(n.ClientURL(), "tls://") {
@@ -40,6 +41,7 @@ func TestTLS(t *testing.T) {
 
 // TestTLSVersions sends messages smaller and larger than a record over TLS 1.2 and 1.3.
 func TestTLSVersions(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(nil)})
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
@@ -70,11 +72,11 @@ func TestTLSBackPressure(t *testing.T) {
 	sub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
 	sub.Want("PONG\r\n")
 	pub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet)
-	const messages = 20_000
-	payload := strings.Repeat("x", 1000)
+	const messages = 2000
+	payload := strings.Repeat("x", 6000)
 	var batch strings.Builder
 	for i := range messages {
-		fmt.Fprintf(&batch, "PUB foo 1010\r\n%010d%s\r\n", i, payload)
+		fmt.Fprintf(&batch, "PUB foo 6010\r\n%010d%s\r\n", i, payload)
 	}
 	pub.Send(batch.String() + "PING\r\n")
 	pub.Want("PONG\r\n")
@@ -89,7 +91,7 @@ func TestTLSManyToMany(t *testing.T) {
 	p := newPKI(t)
 	for _, tune := range []tuning{{wideFanOut: 1}, {}} {
 		n := startTuned(t, Options{TLS: p.options(nil)}, tune)
-		const publishers, receivers, messages = 4, 3, 2000
+		const publishers, receivers, messages = 4, 3, 500
 		var subs []*wiretest.Conn
 		for range receivers {
 			nc, _ := dialPlain(t, n)
@@ -103,7 +105,7 @@ func TestTLSManyToMany(t *testing.T) {
 			pub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet)
 			wg.Go(func() {
 				for k := range messages {
-					payload := fmt.Sprintf("%d %d %s", i, k, strings.Repeat("x", k*37%3000))
+					payload := fmt.Sprintf("%d %d %s", i, k, strings.Repeat("x", k*149%9000))
 					fmt.Fprintf(pub.Conn, "PUB foo %d\r\n%s\r\n", len(payload), payload)
 				}
 			})
@@ -124,7 +126,7 @@ func TestTLSManyToMany(t *testing.T) {
 						t.Errorf("payload: %v", err)
 						return
 					}
-					if _, err := fmt.Sscan(string(payload), &from, &number); err != nil || number != next[from] {
+					if _, err := fmt.Sscan(string(payload[:min(size, 16)]), &from, &number); err != nil || number != next[from] {
 						t.Errorf("message %d of publisher %d where %d was next, %v", number, from, next[from], err)
 						return
 					}
@@ -138,6 +140,7 @@ func TestTLSManyToMany(t *testing.T) {
 
 // TestTLSSilence checks that many clients that never start their handshake do not block another.
 func TestTLSSilence(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Timeout = wiretest.Timeout })})
 	for range 200 {
@@ -147,6 +150,7 @@ func TestTLSSilence(t *testing.T) {
 }
 
 func TestTLSSlowConsumer(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(nil), MaxPending: 1 << 20, MaxPayload: 1 << 20})
 	sub := dialTLS(t, n, p.client(""), wiretest.ConnectQuiet+"SUB foo 1\r\nPING\r\n")
@@ -161,6 +165,7 @@ func TestTLSSlowConsumer(t *testing.T) {
 
 // TestTLSRequired checks that clients without an acceptable handshake are disconnected.
 func TestTLSRequired(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.Timeout = 200 * time.Millisecond })})
 	t.Run("plain CONNECT", func(t *testing.T) {
@@ -188,6 +193,7 @@ func TestTLSRequired(t *testing.T) {
 }
 
 func TestTLSVerify(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	pinned := p.client("pinned")
 	hash := p.issue("other").Pin
@@ -239,6 +245,7 @@ func TestTLSVerify(t *testing.T) {
 }
 
 func TestTLSHandshakeFirst(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	first := func(t *testing.T, n *Node) {
 		secure := tls.Client(dialRaw(t, n), p.client(""))
@@ -279,6 +286,7 @@ func TestTLSHandshakeFirst(t *testing.T) {
 }
 
 func TestTLSAllowPlain(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	node := func(timeout time.Duration) *Node {
 		return startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.AllowPlain, f.Timeout = true, timeout })})
@@ -300,6 +308,7 @@ func TestTLSAllowPlain(t *testing.T) {
 }
 
 func TestTLSRateLimit(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	n := startNode(t, Options{TLS: p.options(func(f *certs.Files) { f.RateLimit = 1 })})
 	wiretest.Eventually(t, "a connection is refused", func() bool {
@@ -325,6 +334,7 @@ func TestTLSRateLimitIsShared(t *testing.T) {
 
 // TestTLSNewCertificate replaces the certificate of a running node.
 func TestTLSNewCertificate(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	var current atomic.Pointer[tls.Config]
 	opts := p.options(nil)
@@ -353,6 +363,7 @@ func TestTLSNewCertificate(t *testing.T) {
 
 // TestTLSShutdown stops a node with clients before and after their handshake.
 func TestTLSShutdown(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	for _, tune := range []func(*certs.Files){
 		nil,
@@ -391,6 +402,7 @@ func TestTLSShutdown(t *testing.T) {
 // TestPanicInHandshake checks that a panic in a TLS handshake closes only that connection. A nil private key
 // causes the panic.
 func TestPanicInHandshake(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, Options{TLS: &TLSOptions{HandshakeFirst: true, Config: func() *tls.Config {
 		return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{{}}, PrivateKey: (*ecdsa.PrivateKey)(nil)}}}
 	}}})

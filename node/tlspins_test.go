@@ -24,6 +24,7 @@ func pinning(list ...certtest.Certificate) func(*certs.Files) {
 }
 
 func TestReloadEndsClientsWithoutPin(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	stays, goes := p.issue("stays"), p.issue("goes")
 	pinned := p.options(pinning(stays, goes))
@@ -57,6 +58,7 @@ func TestReloadEndsClientsWithoutPin(t *testing.T) {
 }
 
 func TestReloadEndsRoutesWithoutPin(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	own, good, bad := p.issue("a"), p.issue("b"), p.issue("c")
 	pinned := func(list ...certtest.Certificate) *TLSOptions { return p.mutual(own, pinning(list...)) }

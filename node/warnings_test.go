@@ -14,6 +14,7 @@ import (
 )
 
 func TestWarnings(t *testing.T) {
+	t.Parallel()
 	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	logged := func(text string, want int) {
@@ -48,6 +49,7 @@ func TestWarnings(t *testing.T) {
 
 // TestWarningOfIntermediateCertificate uses an intermediate certificate that expires before the server's.
 func TestWarningOfIntermediateCertificate(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	issue := func(name string, days int) (c certtest.Certificate, text string) {
 		c, err := p.authority.Issue(name, func(c *x509.Certificate) {
@@ -74,6 +76,7 @@ func TestWarningOfIntermediateCertificate(t *testing.T) {
 }
 
 func TestWarningOfCertificates(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	valid := func(name string, from, to time.Duration) *TLSOptions {
 		c, err := p.authority.Issue(name, func(c *x509.Certificate) { c.NotBefore, c.NotAfter = time.Now().Add(from), time.Now().Add(to) })

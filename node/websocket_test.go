@@ -52,6 +52,7 @@ func webClient(t testing.TB, n *Node, opts *websocket.DialOptions, send string) 
 }
 
 func TestWebSocketMessages(t *testing.T) {
+	t.Parallel()
 	n := startWeb(t, Options{}, nil)
 	web := webClient(t, n, nil, wiretest.ConnectQuiet+"SUB a.> 1\r\n")
 	web.Sync()
@@ -70,6 +71,7 @@ func TestWebSocketMessages(t *testing.T) {
 
 // TestWebSocketFraming checks that commands need not align with WebSocket messages.
 func TestWebSocketFraming(t *testing.T) {
+	t.Parallel()
 	n := startWeb(t, Options{}, nil)
 	ctx := t.Context()
 	all := wiretest.ConnectQuiet + "SUB a 1\r\nPUB a 3\r\nabc\r\nPUB a 0\r\n\r\nPING\r\n"
@@ -110,6 +112,7 @@ func TestWebSocketFraming(t *testing.T) {
 
 // TestWebSocketBatching checks that a backlog is sent in few WebSocket messages.
 func TestWebSocketBatching(t *testing.T) {
+	t.Parallel()
 	n := startWeb(t, Options{}, nil)
 	ws := dialWeb(t, n, nil)
 	ctx := t.Context()
@@ -143,6 +146,7 @@ func TestWebSocketBatching(t *testing.T) {
 }
 
 func TestWebSocketInfo(t *testing.T) {
+	t.Parallel()
 	n := startWeb(t, Options{}, func(o *WebSocketOptions) { o.Advertise = "web.example.com:443" })
 	_, b, err := dialWeb(t, n, nil).Read(t.Context())
 	if err != nil {
@@ -159,6 +163,7 @@ func TestWebSocketInfo(t *testing.T) {
 
 // TestWebSocketURLs checks that WebSocket clients receive WebSocket URLs, and TCP clients receive TCP URLs.
 func TestWebSocketURLs(t *testing.T) {
+	t.Parallel()
 	cluster := ClusterOptions{Host: "127.0.0.1", Port: RandomPort, Name: "C", NoGossip: true}
 	one := startWeb(t, Options{Cluster: cluster}, nil)
 	cluster.Routes = []*url.URL{routeURL(one)}
@@ -180,6 +185,7 @@ func TestWebSocketURLs(t *testing.T) {
 
 // TestWebSocketCloseStatus checks the error and close status that a disconnected client receives.
 func TestWebSocketCloseStatus(t *testing.T) {
+	t.Parallel()
 	users, err := auth.New(auth.Config{User: "u", Password: "p"})
 	if err != nil {
 		t.Fatal(err)
@@ -232,6 +238,7 @@ func TestWebSocketCloseStatus(t *testing.T) {
 
 // TestWebSocketClientCloses disconnects with and without a close handshake.
 func TestWebSocketClientCloses(t *testing.T) {
+	t.Parallel()
 	n := startWeb(t, Options{}, nil)
 	for name, leave := range map[string]func(*websocket.Conn) error{
 		"with a handshake": func(ws *websocket.Conn) error { return ws.Close(websocket.StatusNormalClosure, "bye") },
@@ -280,6 +287,7 @@ func TestWebSocketCompression(t *testing.T) {
 
 // TestWebSocketSlowConsumer checks that a client that does not read is disconnected.
 func TestWebSocketSlowConsumer(t *testing.T) {
+	t.Parallel()
 	n := startWeb(t, Options{MaxPending: 2 << 20}, nil)
 	ws := dialWeb(t, n, nil)
 	if err := ws.Write(t.Context(), websocket.MessageBinary, []byte(wiretest.ConnectQuiet+"SUB a 1\r\n")); err != nil {
@@ -296,6 +304,7 @@ func TestWebSocketSlowConsumer(t *testing.T) {
 }
 
 func TestWebSocketLibrary(t *testing.T) {
+	t.Parallel()
 	for _, compress := range []bool{false, true} {
 		n := startWeb(t, Options{}, func(o *WebSocketOptions) { o.Compression = true })
 		options := []nats.Option{nats.Timeout(wiretest.Timeout)}
@@ -322,6 +331,7 @@ func TestWebSocketLibrary(t *testing.T) {
 
 // TestWebSocketReload checks which WebSocket options a reload can change.
 func TestWebSocketReload(t *testing.T) {
+	t.Parallel()
 	n := startWeb(t, Options{}, nil)
 	p := webClient(t, n, nil, wiretest.ConnectQuiet+"SUB a 1\r\n")
 	p.Sync()
@@ -359,6 +369,7 @@ func TestWebSocketReload(t *testing.T) {
 // TestWebSocketIdle opens many connections that never finish the handshake. They neither count as clients nor
 // delay shutdown.
 func TestWebSocketIdle(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	for name, tune := range map[string]func(*WebSocketOptions){
 		"clear": func(o *WebSocketOptions) { o.HandshakeTimeout = time.Hour },

@@ -11,6 +11,7 @@ import (
 )
 
 func TestWebSocketCookies(t *testing.T) {
+	t.Parallel()
 	users, err := auth.New(auth.Config{Users: []auth.User{
 		{Name: "web", Password: "w", ConnectionTypes: []string{"WEBSOCKET"}},
 		{Name: "tcp", Password: "t", ConnectionTypes: []string{"STANDARD"}},
@@ -43,6 +44,7 @@ func TestWebSocketCookies(t *testing.T) {
 
 // TestWebSocketAuthenticator gives WebSocket clients a separate authenticator.
 func TestWebSocketAuthenticator(t *testing.T) {
+	t.Parallel()
 	users := auth.Config{Users: []auth.User{{Name: "guest", Password: "g"}, {Name: "u", Password: "p"}}}
 	all, err := auth.New(users)
 	if err != nil {

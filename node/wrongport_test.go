@@ -16,6 +16,7 @@ import (
 
 // TestWrongPort uses client and leaf node ports as cluster addresses. The node must explain the mistake once.
 func TestWrongPort(t *testing.T) {
+	t.Parallel()
 	lone := startNode(t, Options{}).Addr().String()
 	member := startPeer(t, "member", ClusterOptions{Name: "C"}, nil).Addr().String()
 	leaf := serveInfo(t, `"ip":"127.0.0.1:7422","client_id":7,"cluster":"x"`)
@@ -75,6 +76,7 @@ func serveInfo(t *testing.T, fields string) string {
 
 // TestHTTPOnClientPort checks that an HTTP request is refused, and that the log points to the dashboard.
 func TestHTTPOnClientPort(t *testing.T) {
+	t.Parallel()
 	var log wiretest.Log
 	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	n.SetDashboard("http://localhost:8222/")
