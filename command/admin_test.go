@@ -206,7 +206,7 @@ func TestMembersWithoutGossip(t *testing.T) {
 		t.Errorf("join: %q", got)
 	}
 	servers[0].admin("drain", "s2")
-	if got := servers[1].adminError("drain", "s1"); !strings.Contains(got, "s2 drains") && !strings.Contains(got, "no other") {
+	if got := servers[1].adminError("drain", "s1"); !strings.Contains(got, "s2 is already draining") && !strings.Contains(got, "no other") {
 		t.Errorf("drain: %q", got)
 	}
 	servers[0].admin("undrain", "s2")
