@@ -10,19 +10,19 @@ const headersBegin = "NATS/1.0\r\n"
 
 // SetHeader sets a header of a message from a client or a peer. It replaces all headers of that name,
 // ignoring case. It builds a new payload and leaves the original bytes unchanged.
-func (op *Op) SetHeader(name, value string) {
-	block, body := []byte(nil), op.Payload
-	if op.HasHeaders() {
-		block, body = body[:op.HeaderLen], body[op.HeaderLen:]
+func (o *Op) SetHeader(name, value string) {
+	block, body := []byte(nil), o.Payload
+	if o.HasHeaders() {
+		block, body = body[:o.HeaderLen], body[o.HeaderLen:]
 	} else {
-		op.Verb = HPub
+		o.Verb = HPub
 	}
-	payload := appendWithout(make([]byte, 0, len(op.Payload)+len(name)+len(value)+32), block, name)
+	payload := appendWithout(make([]byte, 0, len(o.Payload)+len(name)+len(value)+32), block, name)
 	payload = append(payload, name+": "+value+"\r\n\r\n"...)
-	op.HeaderLen = len(payload)
-	op.HeaderText = sizeText(len(payload))
-	op.Payload = append(payload, body...)
-	op.SizeText, op.Tail = sizeText(len(op.Payload)), nil
+	o.HeaderLen = len(payload)
+	o.HeaderText = sizeText(len(payload))
+	o.Payload = append(payload, body...)
+	o.SizeText, o.Tail = sizeText(len(o.Payload)), nil
 }
 
 // appendWithout appends a header block, except for the named header and the final empty line. If block is
@@ -65,28 +65,28 @@ func sizeText(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }
 
 // AppendTail appends the canonical form of [Op.Tail]: reply, sizes and payload. It includes the header size
 // if headers is set.
-func (op *Op) AppendTail(b []byte, headers bool) []byte {
-	if len(op.Reply) > 0 {
-		b = append(b, op.Reply...)
+func (o *Op) AppendTail(b []byte, headers bool) []byte {
+	if len(o.Reply) > 0 {
+		b = append(b, o.Reply...)
 		b = append(b, ' ')
 	}
 	if headers {
-		b = append(b, op.HeaderText...)
+		b = append(b, o.HeaderText...)
 		b = append(b, ' ')
 	}
-	b = append(b, op.SizeText...)
+	b = append(b, o.SizeText...)
 	b = append(b, CRLF...)
-	b = append(b, op.Payload...)
+	b = append(b, o.Payload...)
 	return append(b, CRLF...)
 }
 
 // AppendStrippedTail is like AppendTail, but removes the headers from the message.
-func (op *Op) AppendStrippedTail(b []byte) []byte {
-	if len(op.Reply) > 0 {
-		b = append(b, op.Reply...)
+func (o *Op) AppendStrippedTail(b []byte) []byte {
+	if len(o.Reply) > 0 {
+		b = append(b, o.Reply...)
 		b = append(b, ' ')
 	}
-	body := op.Payload[op.HeaderLen:]
+	body := o.Payload[o.HeaderLen:]
 	b = strconv.AppendInt(b, int64(len(body)), 10)
 	b = append(b, CRLF...)
 	b = append(b, body...)
