@@ -71,7 +71,7 @@ const (
 )
 
 // HistogramBounds returns the upper bounds of the buckets of a [Histogram].
-func HistogramBounds() []float64 { return pubsub.TallyBounds() }
+func HistogramBounds() []float64 { return pubsub.HistogramBounds() }
 
 // The options, descriptions and errors of the cluster.
 type (

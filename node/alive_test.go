@@ -1,7 +1,10 @@
 package node
 
 import (
+	"bytes"
 	"context"
+	"log/slog"
+	"net"
 	"testing"
 	"time"
 
@@ -43,5 +46,39 @@ func TestAlive(t *testing.T) {
 	}
 	if err := alive(wiretest.Timeout); err != nil {
 		t.Errorf("a node that has stopped: %v", err)
+	}
+}
+
+// blockingLog blocks the goroutine that logs a new connection until release is closed.
+type blockingLog struct{ release chan struct{} }
+
+func (l blockingLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("connection created")) {
+		<-l.release
+	}
+	return len(line), nil
+}
+
+func TestBlockedPortIsNotAlive(t *testing.T) {
+	t.Parallel()
+	for name, addr := range map[string]func(*Node) net.Addr{"clients": (*Node).Addr, "routes": (*Node).ClusterAddr} {
+		t.Run(name, func(t *testing.T) {
+			log := blockingLog{make(chan struct{})}
+			defer close(log.release)
+			n := startNode(t, Options{
+				Logger:  slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+				Cluster: ClusterOptions{Host: "127.0.0.1", Port: RandomPort, NoGossip: true},
+			})
+			began := time.Now()
+			nc, err := net.Dial("tcp", addr(n).String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer nc.Close()
+			wiretest.Eventually(t, "the port counts as blocked", func() bool { return n.checkAcceptors(began.Add(time.Hour)) != nil })
+			if err := n.checkAcceptors(began); err != nil {
+				t.Errorf("a greeting that has just begun: %v", err)
+			}
+		})
 	}
 }

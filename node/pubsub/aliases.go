@@ -39,5 +39,5 @@ type (
 	Histogram = counters.Histogram
 )
 
-// TallyBounds returns the upper bound of every bucket of a [Histogram] except the last.
-func TallyBounds() []float64 { return counters.Bounds() }
+// HistogramBounds returns the upper bound of every bucket of a [Histogram] except the last.
+func HistogramBounds() []float64 { return counters.Bounds() }
