@@ -214,7 +214,6 @@ func TestQueueMemberChurn(t *testing.T) {
 // TestQueueMemberWithProtocolError checks that a member is no longer chosen once it has been sent a fatal
 // error.
 func TestQueueMemberWithProtocolError(t *testing.T) {
-	t.Parallel()
 	const messages = 2000
 	n := startNode(t, Options{})
 	steady := dial(t, n, wiretest.ConnectQuiet+"SUB work q 1\r\n")

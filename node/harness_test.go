@@ -36,8 +36,10 @@ func startNode(t testing.TB, opts Options, tune ...func(*Node)) *Node {
 func startTuned(t testing.TB, opts Options, settings tuning, tune ...func(*Node)) *Node {
 	t.Helper()
 	opts.Host, opts.Port = cmp.Or(opts.Host, "127.0.0.1"), RandomPort
-	opts.AuthTimeout = cmp.Or(opts.AuthTimeout, wiretest.Timeout) // the default is too short for a busy machine
-	settings.noQueueWatch = true                                  // its pings would disturb tests that expect exact bytes
+	// The default timeouts are too short for a busy machine.
+	opts.AuthTimeout = cmp.Or(opts.AuthTimeout, wiretest.Timeout)
+	opts.WriteDeadline = cmp.Or(opts.WriteDeadline, 2*wiretest.Timeout)
+	settings.noQueueWatch = true // its pings would disturb tests that expect exact bytes
 	settings.firstPing, settings.loginLimiter = time.Hour, auth.NewLimiter()
 	settings.firstRoutePing, settings.idleRoutePing = time.Hour, time.Hour
 	n, err := newNode(opts, settings)

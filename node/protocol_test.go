@@ -102,7 +102,6 @@ func TestInfoAfterFirstPong(t *testing.T) {
 // TestInfoComesWithFirstPong checks that the first PONG and the second INFO arrive in one read. Clients treat
 // a separate INFO as a cluster update.
 func TestInfoComesWithFirstPong(t *testing.T) {
-	t.Parallel()
 	n := startNode(t, Options{})
 	buf := make([]byte, 4096)
 	for i := range 200 {

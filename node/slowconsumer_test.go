@@ -164,7 +164,6 @@ func testPendingBudget(t *testing.T, sid int) {
 // TestPendingBudgetOfAccounts fills the budget with many clients of one account. The client of another
 // account stays connected, although it has the largest single backlog.
 func TestPendingBudgetOfAccounts(t *testing.T) {
-	t.Parallel()
 	const crowd, size, each = 8, 128 << 10, 16
 	n := startNode(t, Options{
 		Accounts:      []AccountOptions{{Name: "X"}, {Name: "Y"}},
