@@ -74,6 +74,9 @@ func (a *Attempt) IsSuspect() bool { return !a.exempt && a.failures.IsSuspect(a.
 // Try calls login and returns its error. After too many failures it skips login and returns an error that
 // wraps [ErrBusy]. The caller should wait for delay before it responds.
 func (a *Attempt) Try(cost Cost, login func() error) (delay time.Duration, err error) {
+	if cost == CostGuess {
+		defer a.failures.clearText.lock(a.user)()
+	}
 	limiter := a.limiter()
 	switch {
 	case cost == CostFree, cost == CostGuess && !limiter.isFull():

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"encoding/binary"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -19,9 +20,22 @@ const (
 type guessTable struct {
 	start    time.Time
 	counters []counter
+
+	// turns make checking a limit and counting a failure one step. A user's digest selects the lock.
+	turns [256]sync.Mutex
 }
 
-func newGuessTable() guessTable { return guessTable{time.Now(), make([]counter, 1<<16)} }
+func newGuessTable() guessTable {
+	return guessTable{start: time.Now(), counters: make([]counter, 1<<16)}
+}
+
+// lock keeps out other guesses for the same user and address. Otherwise they could all pass the limit before
+// the first is counted.
+func (t *guessTable) lock(user digest) (unlock func()) {
+	mu := &t.turns[user[0]]
+	mu.Lock()
+	return mu.Unlock
+}
 
 // limiters returns the two limiters for the digest of a user and an address.
 func (t *guessTable) limiters(user digest) (regular, reserve guessLimiter) {
