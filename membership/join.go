@@ -283,10 +283,11 @@ func (j *joiner) wasMember(addr string) bool {
 	return slices.ContainsFunc(j.c.view.members(), func(m Member) bool { return m.Gossip == addr && !m.IsLive() })
 }
 
-// isUnreachable reports whether err is a dial error or a timeout rather than a refusal by the peer. It
-// matches text, because memberlist does not wrap errors.
+// isUnreachable reports whether err is a dial error, a timeout or a lost connection rather than a refusal by the
+// peer. It matches text, because memberlist does not wrap errors.
 func isUnreachable(err error) bool {
-	return strings.Contains(err.Error(), "dial tcp") || strings.Contains(err.Error(), "i/o timeout")
+	return slices.ContainsFunc([]string{"dial tcp", "i/o timeout", "EOF", "connection reset", "broken pipe"},
+		func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 
 // resyncAll repeats the full sync a few times after each join. Join messages run out of retransmissions

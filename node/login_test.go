@@ -56,6 +56,10 @@ func startGuessingAt(t *testing.T, port net.Addr, ip string, f *auth.Limiter, li
 		guessing.Wait()
 	})
 	wiretest.Eventually(t, "the address is suspect", func() bool { return f.IsSuspect(ip, time.Now()) })
+	// At the threshold, the address would stop and start being suspect in the middle of a login.
+	for range 10 {
+		f.RecordFailure(ip, time.Now())
+	}
 }
 
 // loginAttempts returns the number of attempts that a user needs to log in from an address.
@@ -83,6 +87,8 @@ func TestGuessingCausesNoLockout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := startNode(t, Options{Authenticator: users(t,
 				auth.User{Name: "victim", Password: secret}, auth.User{Name: "other", Password: secret})})
+			// Until its first failure is known, the attacker competes for the exemption of first attempts.
+			wiretest.Open(t, dialFrom(t, n, "127.0.0.2"), login("victim", "wrong")).WantEnd(authViolation)
 			startGuessing(t, n, "127.0.0.2", "victim")
 			if tries := loginAttempts(t, n, "127.0.0.2", "other"); tries > 1 {
 				t.Errorf("another user needs %d attempts", tries)
