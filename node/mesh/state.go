@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -37,6 +38,10 @@ type State struct {
 	Configured, Vouched bool
 	// GossipMode is the gossip_mode that this server sent when it dialed.
 	GossipMode int
+
+	// LastRequest is the number of this server's last request, and LastPeerRequest that of the peer's last verified
+	// one. A number that repeats is refused as a replay.
+	LastRequest, LastPeerRequest uint64
 }
 
 // Validate returns an error that names the first field with which the route cannot be restored.
@@ -60,6 +65,8 @@ func (s *State) Validate() error {
 		problem = "Scope.Index is outside the pool"
 	case s.GossipMode < gossipDefault || s.GossipMode > gossipForce:
 		problem = "GossipMode is unknown"
+	case s.LastRequest > math.MaxInt64:
+		problem = "LastRequest is too large"
 	default:
 		return nil
 	}
@@ -106,12 +113,17 @@ func (m *Mesh) Detach(ctx context.Context, id uint64) (net.Conn, State, error) {
 	m.routes.unregister(r)
 	m.routes.forget(r)
 	m.host.PeersChanged()
-	return nc, r.state(session), nil
+	s := r.state(session)
+	s.LastRequest, s.LastPeerRequest = m.requests.numbers(s.Info.ID)
+	return nc, s, nil
 }
 
 // Restore continues a detached route on nc. The mesh must have the same server ID. Call it between Listen and Start,
 // so that the mesh does not dial the peer first. After Start, it dials at once the routes of a pool
 // that are not restored yet.
+//
+// Restore fails if TLS was turned on or off, or if the pool size has changed. A route whose certificate is not pinned
+// is restored and then closed. The peer does not prove the password again, so change that with a later reload.
 //
 // After an error nc is untouched, unless a shutdown or another route to the peer came during the call: then it is closed.
 func (m *Mesh) Restore(nc net.Conn, s State) error {
@@ -119,6 +131,8 @@ func (m *Mesh) Restore(nc net.Conn, s State) error {
 		return err
 	}
 	r := m.routeFrom(&s)
+	opts := &m.options().Cluster
+	scopeSize := min(opts.PoolSize, poolSize(opts.PoolSize, s.Info.RoutePoolSize)) // as assignSlot would set it
 	errTaken := fmt.Errorf("mesh: cannot restore route %d: there is a route with the same Info.ID and Scope", s.ID)
 	switch _, _, nameErr := m.cluster.preview(s.ClusterName, s.ClusterConfigured, true); {
 	case m.listener == nil || m.routes.isClosed():
@@ -127,6 +141,10 @@ func (m *Mesh) Restore(nc net.Conn, s State) error {
 		return fmt.Errorf("mesh: cannot restore route %d: ServerID is that of another server", s.ID)
 	case nameErr != nil:
 		return fmt.Errorf("mesh: cannot restore route %d: ClusterName %q is that of another cluster", s.ID, s.ClusterName)
+	case (s.TLSVersion != 0) != (opts.TLS != nil):
+		return fmt.Errorf("mesh: cannot restore route %d: TLSVersion does not match the TLS options", s.ID)
+	case s.Scope.Account == "" && s.Scope.Size != scopeSize:
+		return fmt.Errorf("mesh: cannot restore route %d: Scope.Size does not match the pool size", s.ID)
 	case m.routes.inSlot(s.Info.ID, r.slot) != nil:
 		return errTaken
 	}
@@ -138,12 +156,14 @@ func (m *Mesh) Restore(nc net.Conn, s State) error {
 		return fmt.Errorf("mesh: cannot restore route %d: %w", s.ID, net.ErrClosed)
 	}
 	defer r.serve(nil)
+	m.requests.restore(s.Info.ID, s.LastRequest, s.LastPeerRequest)
 	if _, old := m.routes.register(r); old != nil {
 		r.Cut(&transport.Ending{Reason: transport.ReasonDuplicateRoute})
 		return errTaken
 	}
 	m.cluster.restore(s.ClusterName, s.ClusterConfigured, len(m.routes.registered()) == 1)
 	m.resume(r)
+	r.EndUnpinned(m.options().Cluster.TLS)
 	return nil
 }
 

@@ -1,16 +1,20 @@
 package mesh
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/certs"
 	"shoal/node/pubsub"
 	"shoal/node/transport"
 	"shoal/wire/wiretest"
@@ -145,6 +149,7 @@ func TestRestoreNamesInvalidField(t *testing.T) {
 		"Dialed":              func(s *State) { s.Configured = true },
 		"Scope.Index":         func(s *State) { s.Scope.Index = 1 },
 		"GossipMode":          func(s *State) { s.GossipMode = 9 },
+		"LastRequest":         func(s *State) { s.LastRequest = 1 << 63 },
 	} {
 		s := good
 		spoil(&s)
@@ -171,4 +176,59 @@ func TestDetachErrors(t *testing.T) {
 	if a.Routes(false)[0].ID != id {
 		t.Error("the route was replaced")
 	}
+}
+
+// TestRestoreKeepsRequestNumbers sends commands from the listener to the dialer, which checks them for replays.
+func TestRestoreKeepsRequestNumbers(t *testing.T) {
+	o := secretCluster()
+	o.NoGossip = true // so only b dials
+	a, b := startEchoPair(t, o)
+	b.HandleRequest("change", true, func(context.Context, string, json.RawMessage) (any, error) { return nil, nil })
+	for range 2 {
+		if err := a.Request(t.Context(), b.id, "change", nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		a = replaceMesh(t, a)
+	}
+	if b = replaceMesh(t, b); b.requests.advance(a.id, 2) {
+		t.Error("the restored mesh accepts a replay")
+	}
+}
+
+// TestRestoreUnderOtherOptions changes the options for which a reload would end the route.
+func TestRestoreUnderOtherOptions(t *testing.T) {
+	p := newPKI(t)
+	for name, tt := range map[string]struct {
+		before, after ClusterOptions
+		want          string
+	}{
+		"TLS added":    {after: ClusterOptions{TLS: p.mutual(p.server, nil)}, want: "TLSVersion"},
+		"TLS removed":  {before: ClusterOptions{TLS: p.mutual(p.server, nil)}, want: "TLSVersion"},
+		"pool removed": {before: ClusterOptions{PoolSize: 1}, want: "Scope.Size"},
+		"pool resized": {ClusterOptions{PoolSize: 1}, ClusterOptions{PoolSize: 2}, "Scope.Size"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, b := startEchoPair(t, tt.before)
+			nc, s := detachRoute(t, b)
+			defer nc.Close()
+			o := *b.options()
+			o.Cluster.TLS, o.Cluster.PoolSize = tt.after.TLS, tt.after.PoolSize
+			if err := b.Reload(t.Context(), o); err != nil {
+				t.Fatal(err)
+			}
+			wantError(t, b.Restore(nc, s), tt.want)
+		})
+	}
+}
+
+func TestRestoreClosesUnpinnedRoute(t *testing.T) {
+	p := newPKI(t)
+	_, b := startEchoPair(t, ClusterOptions{TLS: p.mutual(p.server, nil)})
+	nc, s := detachRoute(t, b)
+	o := *b.options()
+	o.Cluster.TLS = p.mutual(p.server, func(f *certs.Files) { f.PinnedCerts = []string{strings.Repeat("0", 64)} })
+	if err := errors.Join(b.Reload(t.Context(), o), b.Restore(nc, s)); err != nil {
+		t.Fatal(err)
+	}
+	wiretest.Eventually(t, "the route is closed", func() bool { return len(b.Peers()) == 0 })
 }
