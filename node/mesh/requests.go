@@ -242,22 +242,22 @@ func (r *route) handleControl(op *wire.Op) {
 	reply := func(got response) {
 		text, err := json.Marshal(got)
 		if err != nil || len(text) > maxResponseSize {
-			text = []byte(`{"error":"the answer is too long"}`)
+			text = []byte(`{"error":"the response is too long"}`)
 		}
 		r.SendLine(controlMessage(r.peer().ID, responseToken+"."+number, "", text))
 	}
 	v, known := t.lookup(name)
 	switch {
 	case len(op.Payload) > maxRequestSize:
-		reply(response{Error: "the question is too long"})
+		reply(response{Error: "the request is too long"})
 	case !known:
-		reply(response{Error: fmt.Sprintf("it does not know what %.40q is", name)})
+		reply(response{Error: fmt.Sprintf("unknown request %.40q", name)})
 	case json.Unmarshal(op.Payload, &q) != nil || strconv.FormatUint(q.Number, 10) != number:
-		reply(response{Error: "the question makes no sense"})
+		reply(response{Error: "the request is invalid"})
 	case v.mutates && !r.verifyRequest(name, &q):
 		r.mesh.log.Warn("Refused a request without a valid proof", "name", displayName(r.peer()),
 			"asks", name, "addr", r.RemoteAddr())
-		reply(response{Error: "refused, the cluster's password does not prove that the question is genuine"})
+		reply(response{Error: "refused, the request has no valid proof of the cluster password"})
 	default:
 		t.dispatch(v, displayName(r.peer()), &q, reply)
 	}
@@ -271,7 +271,7 @@ func (t *requests) dispatch(v command, from string, q *request, reply func(respo
 	select {
 	case t.slots <- struct{}{}:
 	default:
-		reply(response{Error: "it is busy answering others, ask again"})
+		reply(response{Error: "the server is busy with other requests, try again"})
 		return
 	}
 	if ctx == nil {

@@ -44,6 +44,8 @@ func checkWord(word string) error {
 //
 // Each stream calls handle in a separate goroutine, after the peer has authenticated, and is closed when handle
 // returns. [Mesh.Close] closes all streams and waits for their handlers.
+//
+// peerID is the ID that the peer claims. Any server that may join the cluster can claim any ID, even without a route.
 func (m *Mesh) Handle(word string, handle func(nc net.Conn, peerID string)) error {
 	if err := checkWord(word); err != nil {
 		return fmt.Errorf("mesh: %w", err)
