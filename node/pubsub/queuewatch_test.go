@@ -86,3 +86,17 @@ func TestQueueWatch(t *testing.T) {
 		})
 	}
 }
+
+// TestDrainPenalizesLateClient connects between the start of a drain and the refusal of new clients.
+func TestDrainPenalizesLateClient(t *testing.T) {
+	b := newBroker(t, Options{})
+	b.SetDraining(true)
+	_, c := dial(t, b, wiretest.ConnectQuiet)
+	if !c.penalties.has(PenaltyLeaving) {
+		t.Error("queue groups do not avoid the client")
+	}
+	b.SetDraining(false)
+	if c.penalties.isPenalized() {
+		t.Error("the penalty outlasts the drain")
+	}
+}

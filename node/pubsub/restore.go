@@ -36,7 +36,6 @@ func (c *Client) Restore(b *Broker, nc net.Conn, h Handler, s ClientState, id *a
 		return err
 	}
 	c.connected, c.verbose, c.pedantic, c.wantsNoResponders, c.noEcho = s.Connected, s.Verbose, s.Pedantic, s.NoResponders, s.NoEcho
-	c.penalties.set(PenaltyLeaving, b.draining.Load())
 	c.identity.Store(id)
 	c.setRules(rules)
 	if r := c.responses.Load(); r != nil {

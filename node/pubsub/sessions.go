@@ -69,6 +69,7 @@ func (t *sessions) addClient(c *Client) {
 	defer t.mu.Unlock()
 	delete(t.reserved, c.ID)
 	t.clients[c.ID] = c
+	c.penalties.set(PenaltyLeaving, c.broker.draining.Load()) // under the lock, so that SetDraining misses no client
 	t.closedTotals(c.account.Load()).Subtract(earlier)
 }
 
