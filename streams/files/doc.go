@@ -1,0 +1,6 @@
+// Package files keeps sealed files: they are written once, never change, and are checked on every read.
+//
+// [Create] returns a [Writer], whose Commit makes the file durable and returns its [Hash]. [Open] takes
+// the name and the hash. The content is opaque, and the same content always gives the same file.
+// Start with format.go.
+package files

@@ -1,0 +1,135 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/goleak"
+
+	"shoal/streams/disk"
+	"shoal/streams/disk/disktest"
+	"shoal/streams/journal"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func openJournal(t testing.TB, fs disk.FS) *journal.Journal {
+	t.Helper()
+	j, err := journal.Open(fs, journal.Options{SegmentSize: 32 << 10})
+	must(t, err)
+	t.Cleanup(func() { j.Close() })
+	return j
+}
+
+func open(t testing.TB, j *journal.Journal, opts Options) *Group {
+	t.Helper()
+	g, err := Open(j, opts)
+	must(t, err)
+	return g
+}
+
+// drain does all work except sending, and returns the applied entries.
+func drain(t testing.TB, g *Group) (applied []Entry) {
+	t.Helper()
+	for w, ok := g.Next(); ok; w, ok = g.Next() {
+		must(t, g.log.journal.Append(w.Write))
+		applied = append(applied, w.Apply...)
+		g.Written(w)
+	}
+	must(t, g.Err())
+	return applied
+}
+
+func TestSoleVoterOnARealDisk(t *testing.T) {
+	dir, err := disk.Open(t.TempDir())
+	must(t, err)
+	defer dir.Close()
+	j := openJournal(t, dir)
+	g := open(t, j, Options{Group: 1})
+	drain(t, g)
+	var all []Entry
+	for i := range 20 {
+		entry, syncs := fmt.Append(nil, i), j.Stats().Syncs
+		must(t, g.Propose(entry))
+		must(t, g.Propose(entry))
+		applied := drain(t, g)
+		if len(applied) != 2 || &applied[0].Data[0] != &entry[0] {
+			t.Fatalf("applied %v, want the proposed bytes themselves, twice", applied)
+		}
+		if n := j.Stats().Syncs - syncs; n != 1 {
+			t.Fatalf("a round took %d syncs", n)
+		}
+		all = append(all, applied...)
+	}
+	if slices.ContainsFunc(g.log.slots, func(s slot) bool { return s.entry != nil }) {
+		t.Error("applied entries stay in memory")
+	}
+	used := j.Stats().Used
+	must(t, g.Compact(all[30].Index, []byte("state")))
+	drain(t, g)
+	if j.Stats().Used >= used {
+		t.Error("Compact has released nothing")
+	}
+	must(t, j.Close())
+
+	g = open(t, openJournal(t, dir), Options{Group: 1})
+	if s := g.Snapshot(); s.Index != all[30].Index || string(s.Data) != "state" {
+		t.Errorf("recovered the snapshot %v", s)
+	}
+	if got := drain(t, g); fmt.Sprint(got) != fmt.Sprint(all[31:]) {
+		t.Errorf("recovered %v, want %v", got, all[31:])
+	}
+	must(t, g.Propose([]byte("more")))
+}
+
+func TestRefusals(t *testing.T) {
+	j := openJournal(t, disktest.New(1).FS())
+	leader, joiner := open(t, j, Options{Group: 1}), open(t, j, Options{Group: 2, Join: true})
+	drain(t, leader)
+	must(t, leader.AddLearner(2))
+	drain(t, leader)
+	_, stranger := Open(j, Options{Group: 3, Voters: []uint64{2, 4}})
+	for _, c := range []struct {
+		err  error
+		want string
+	}{
+		{stranger, "cannot found a group"},
+		{joiner.Propose([]byte("a")), ErrNotLeader.Error()},
+		{joiner.Promote(2), ErrNotLeader.Error()},
+		{leader.Propose(nil), "invalid entry size"},
+		{leader.Compact(99, nil), "cannot compact"},
+		{leader.AddLearner(j.ID()), "cannot be a new member"},
+		{leader.Promote(2), ErrBehind.Error()},
+		{leader.Promote(4), "not a learner"},
+		{leader.Remove(j.ID()), "last voter"},
+	} {
+		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
+			t.Errorf("got %v, want %q", c.err, c.want)
+		}
+	}
+}
+
+func TestLostEntriesFailTheGroupWithoutAPanic(t *testing.T) {
+	j := openJournal(t, disktest.New(1).FS())
+	g := open(t, j, Options{Voters: []uint64{j.ID(), 2, 4}})
+	heartbeat := func(to uint64) Message {
+		return &pb.Message{Type: pb.MsgHeartbeat.Enum(), To: &to, From: new(uint64(2)), Term: new(uint64(5)), Commit: new(uint64(99))}
+	}
+	g.Step(heartbeat(4))
+	must(t, g.Err())
+	g.Step(heartbeat(j.ID()))
+	if _, ok := g.Next(); ok || g.Err() == nil || !errors.Is(g.Propose([]byte("a")), g.Err()) {
+		t.Errorf("the group goes on: %v", g.Err())
+	}
+}
