@@ -1,6 +1,8 @@
 package api
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -51,7 +53,7 @@ var discardNames = []string{"old", "new"}
 
 func (v Discard) String() string                { return enumName(v, discardNames) }
 func (v Discard) MarshalText() ([]byte, error)  { return []byte(v.String()), nil }
-func (v *Discard) UnmarshalText(b []byte) error { return parseEnum(v, b, discardNames) }
+func (v *Discard) UnmarshalText(b []byte) error { return parseEnum(v, bytes.ToLower(b), discardNames) }
 
 // Storage says where a stream keeps its messages.
 type Storage uint8
@@ -79,9 +81,14 @@ const (
 
 var compressionNames = []string{"none", "s2"}
 
-func (v Compression) String() string                { return enumName(v, compressionNames) }
-func (v Compression) MarshalText() ([]byte, error)  { return []byte(v.String()), nil }
-func (v *Compression) UnmarshalText(b []byte) error { return parseEnum(v, b, compressionNames) }
+func (v Compression) String() string               { return enumName(v, compressionNames) }
+func (v Compression) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
+func (v *Compression) UnmarshalText(b []byte) error {
+	if parseEnum(v, b, compressionNames) != nil {
+		return errors.New("unknown compression algorithm")
+	}
+	return nil
+}
 
 // PersistMode says whether a stream may acknowledge a message before it is written.
 type PersistMode uint8
@@ -94,9 +101,14 @@ const (
 
 var persistModeNames = []string{"default", "async"}
 
-func (v PersistMode) String() string                { return enumName(v, persistModeNames) }
-func (v PersistMode) MarshalText() ([]byte, error)  { return []byte(v.String()), nil }
-func (v *PersistMode) UnmarshalText(b []byte) error { return parseEnum(v, b, persistModeNames) }
+func (v PersistMode) String() string               { return enumName(v, persistModeNames) }
+func (v PersistMode) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
+func (v *PersistMode) UnmarshalText(b []byte) error {
+	if len(b) == 0 {
+		b = []byte("default")
+	}
+	return parseEnum(v, b, persistModeNames)
+}
 
 // DeliverPolicy selects the first message of a consumer.
 type DeliverPolicy uint8
@@ -113,9 +125,14 @@ const (
 
 var deliverPolicyNames = []string{"all", "last", "new", "by_start_sequence", "by_start_time", "last_per_subject"}
 
-func (v DeliverPolicy) String() string                { return enumName(v, deliverPolicyNames) }
-func (v DeliverPolicy) MarshalText() ([]byte, error)  { return []byte(v.String()), nil }
-func (v *DeliverPolicy) UnmarshalText(b []byte) error { return parseEnum(v, b, deliverPolicyNames) }
+func (v DeliverPolicy) String() string               { return enumName(v, deliverPolicyNames) }
+func (v DeliverPolicy) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
+func (v *DeliverPolicy) UnmarshalText(b []byte) error {
+	if string(b) == "undefined" {
+		b = []byte("all")
+	}
+	return parseEnum(v, b, deliverPolicyNames)
+}
 
 // AckPolicy says how the clients of a consumer acknowledge messages.
 type AckPolicy uint8
@@ -162,6 +179,32 @@ const (
 
 var priorityPolicyNames = []string{"none", "overflow", "pinned_client", "prioritized"}
 
-func (v PriorityPolicy) String() string                { return enumName(v, priorityPolicyNames) }
-func (v PriorityPolicy) MarshalText() ([]byte, error)  { return []byte(v.String()), nil }
-func (v *PriorityPolicy) UnmarshalText(b []byte) error { return parseEnum(v, b, priorityPolicyNames) }
+func (v PriorityPolicy) String() string               { return enumName(v, priorityPolicyNames) }
+func (v PriorityPolicy) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
+func (v *PriorityPolicy) UnmarshalText(b []byte) error {
+	if parseEnum(v, b, priorityPolicyNames) != nil {
+		return fmt.Errorf("unknown priority policy: %q", b)
+	}
+	return nil
+}
+
+// Action says whether a [ConsumerRequest] may create a consumer, update it, or do either.
+type Action uint8
+
+// Values of [Action].
+const (
+	ActionCreateOrUpdate Action = iota
+	ActionCreate
+	ActionUpdate
+)
+
+var actionNames = []string{"", "create", "update"}
+
+func (v Action) String() string               { return enumName(v, actionNames) }
+func (v Action) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
+func (v *Action) UnmarshalText(b []byte) error {
+	if parseEnum(v, b, actionNames) != nil {
+		return fmt.Errorf("unknown consumer action: %q", b)
+	}
+	return nil
+}
