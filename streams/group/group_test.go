@@ -133,3 +133,35 @@ func TestLostEntriesFailTheGroupWithoutAPanic(t *testing.T) {
 		t.Errorf("the group goes on: %v", g.Err())
 	}
 }
+
+// FuzzOpen appends records to the log of a group. Each is a kind, an index, a term, a length and data.
+func FuzzOpen(f *testing.F) {
+	f.Add([]byte{kindEntry, 2, 1, 1, 'a', kindMembers, 3, 1, 4, 16, 3, 24, 2})
+	f.Add([]byte{kindCompact, 2, 1, 12, 1, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0})
+	f.Add(append([]byte{kindState, 2, 7, 16, 0, 0, 0, 0, 0, 0, 0, 0, 1}, make([]byte, 7)...))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		d := disktest.New(1)
+		j := openJournal(t, d.FS())
+		open(t, j, Options{})
+		var records []journal.Record
+		for len(b) >= 4 {
+			end := min(len(b), 4+int(b[3]))
+			records = append(records, journal.Record{Kind: b[0], Index: uint64(int8(b[1])), Term: uint64(b[2]), Data: b[4:end]})
+			b = b[end:]
+		}
+		must(t, j.Append(records))
+		d.Kill()
+		g, err := Open(openJournal(t, d.FS()), Options{})
+		if err != nil {
+			return
+		}
+		for range 100 {
+			w, ok := g.Next()
+			if g.Status(); !ok {
+				return
+			}
+			g.Written(w)
+		}
+		t.Error("the work does not end")
+	})
+}

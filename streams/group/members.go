@@ -38,7 +38,8 @@ func (g *Group) Status() Status {
 //
 // Members change one at a time. A proposal has no effect while another change is under way, so the caller
 // repeats it until Status shows the result. To replace a member, add the new one, promote it, and remove
-// the old one. The replacement is complete when the Status of the new member itself shows all that.
+// the old one. The replacement is complete when the Status of every member shows all that. Until then,
+// the loss of another disk can leave the group without a majority.
 func (g *Group) AddLearner(id uint64) error {
 	if id == 0 || isMember(g.log.members(), id) {
 		return fmt.Errorf("replica %x cannot be a new member", id)
