@@ -1,0 +1,178 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"shoal/streams/api"
+)
+
+// Consumer is the stored part of a consumer.
+type Consumer struct {
+	Name     string
+	Config   *api.ConsumerConfig
+	Created  time.Time
+	Position Position
+}
+
+type consumer struct {
+	name      string
+	rawConfig string
+	config    *api.ConsumerConfig
+	created   int64
+	delivered SeqPair
+	ackFloor  SeqPair
+	upTo      uint64 // Position.LastPerSubjectUpTo
+	pending   pendingList
+}
+
+func (c *consumer) filter() filter { return newFilter(c.config.Filters()) }
+
+func (c *consumer) position() Position {
+	return Position{c.delivered, c.ackFloor, c.upTo, slices.DeleteFunc(slices.Clone(c.pending.items), isHole)}
+}
+
+func putConsumer(b []byte, name, config string, created int64, p Position) []byte {
+	b = putInt(putBytes(putBytes(b, name), config), created)
+	b = putUints(putPair(putPair(b, p.Delivered), p.AckFloor), p.LastPerSubjectUpTo)
+	return putPending(b, p.Pending)
+}
+
+func (d *decoder) consumer() *consumer {
+	c := &consumer{name: d.string(), rawConfig: d.string(), created: d.int(), delivered: d.pair(), ackFloor: d.pair(), upTo: d.uint()}
+	c.config = parseConfig[api.ConsumerConfig](c.rawConfig)
+	pending := d.pending(nil)
+	slices.SortStableFunc(pending, func(a, b Pending) int { return cmp.Compare(a.Seq, b.Seq) })
+	for _, p := range pending {
+		c.pending.put(p)
+	}
+	return c
+}
+
+// Consumers returns the stream's consumers, sorted by name.
+func (st *Stream) Consumers() []Consumer {
+	all := make([]Consumer, 0, len(st.consumers))
+	for _, name := range slices.Sorted(maps.Keys(st.consumers)) {
+		c := st.consumers[name]
+		all = append(all, Consumer{name, c.config, toTime(c.created), c.position()})
+	}
+	return all
+}
+
+func (st *Stream) addInterest(c *consumer) {
+	if st.Config.Retention == api.RetentionInterest {
+		st.interest.add(c, c.filter())
+	}
+}
+
+func (st *Stream) putConsumer(c *consumer) Result {
+	old := st.consumers[c.name]
+	if old == nil {
+		c.created = cmp.Or(c.created, st.state.now)
+		st.consumers[c.name] = c
+		st.addInterest(c)
+		return Result{}
+	}
+	before := old.filter()
+	old.config, old.rawConfig = c.config, c.rawConfig
+	if !slices.Equal(before, old.filter()) {
+		st.interest.remove(old)
+		st.addInterest(old)
+		st.dropUnwanted(before, old.delivered.Stream+1, st.last)
+	}
+	return Result{}
+}
+
+func (st *Stream) deleteConsumer(name string) Result {
+	c := st.consumers[name]
+	if c == nil {
+		return refuse(api.CodeConsumerNotFound)
+	}
+	delete(st.consumers, name)
+	st.interest.remove(c)
+	st.abandon(c.pending)
+	st.dropUnwanted(c.filter(), c.delivered.Stream+1, st.last)
+	return Result{}
+}
+
+// abandon releases messages that a consumer left unacknowledged. A work queue keeps them.
+func (st *Stream) abandon(pending pendingList) {
+	for _, p := range pending.items {
+		if !isHole(p) {
+			st.dropUnwanted(nil, p.Seq, p.Seq)
+		}
+	}
+}
+
+func (st *Stream) applyProgress(name []byte, p *Progress) Result {
+	c := st.consumers[string(name)]
+	if c == nil {
+		return refuse(api.CodeConsumerNotFound)
+	}
+	from, forgotten := c.delivered.Stream+1, pendingList{}
+	if p.Reset {
+		c.delivered, c.ackFloor = SeqPair{}, SeqPair{}
+		forgotten, c.pending = c.pending, pendingList{}
+	}
+	c.delivered.advance(p.Delivered)
+	c.ackFloor.advance(p.AckFloor)
+	for _, sent := range p.Sent {
+		c.pending.put(sent)
+	}
+	st.abandon(forgotten)
+	for _, seq := range p.Acked {
+		c.pending.remove(seq)
+		st.acknowledge(seq)
+	}
+	for upTo := max(p.AckedUpTo, st.first()-1); len(c.pending.items) > 0 && c.pending.items[0].Seq <= upTo; {
+		seq := c.pending.items[0].Seq
+		c.pending.remove(seq)
+		st.acknowledge(seq)
+	}
+
+	// The messages that the consumer passed without leaving them pending are finished too.
+	st.dropUnwanted(c.filter(), from, c.delivered.Stream)
+	if st.Config.Retention == api.RetentionWorkQueue && c.config.AckPolicy != api.AckExplicit && !p.Reset {
+		st.scan(c.filter(), from, c.delivered.Stream, func(m ref) bool {
+			if !c.pending.has(m.seq) {
+				st.remove(m, acknowledged)
+			}
+			return true
+		})
+	}
+	return Result{}
+}
+
+// acknowledge applies the retention policy to a message that one consumer has finished.
+func (st *Stream) acknowledge(seq uint64) {
+	if st.Config.Retention != api.RetentionWorkQueue {
+		st.dropUnwanted(nil, seq, seq)
+	} else if m, ok := st.find(seq); ok {
+		st.remove(m, acknowledged)
+	}
+}
+
+// isWanted reports whether a consumer of an interest stream has yet to acknowledge a message.
+func (st *Stream) isWanted(subject string, seq uint64) bool {
+	for _, c := range st.interest.match(subject) {
+		if seq > c.delivered.Stream || c.pending.has(seq) {
+			return true
+		}
+	}
+	return false
+}
+
+// dropUnwanted removes the matching messages in [from, to] that no consumer of an interest stream needs.
+func (st *Stream) dropUnwanted(f filter, from, to uint64) {
+	if st.Config.Retention != api.RetentionInterest {
+		return
+	}
+	st.scan(f, from, to, func(m ref) bool {
+		if !st.isWanted(st.subjects.all[m.subject].name, m.seq) {
+			st.remove(m, acknowledged)
+		}
+		return true
+	})
+}
