@@ -36,7 +36,7 @@ func Restore(checkpoint []byte, archive Archive) (_ *State, err error) {
 	defer catch(&err)
 	d, s := &decoder{b: checkpoint}, New(archive)
 	if v := d.uint(); v != version {
-		return nil, fmt.Errorf("checkpoint has format version %d, but this program reads version %d", v, version)
+		return nil, fmt.Errorf("%w %d of the checkpoint", ErrVersion, v)
 	}
 	s.now, s.lastStream, s.lastFile = d.int(), d.uint(), d.uint()
 	require(s.now >= 0 && s.now < maxTime+(Never-maxTime)/2, "invalid time")

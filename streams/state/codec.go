@@ -10,6 +10,9 @@ import (
 // ErrMalformed reports an entry, checkpoint or table that this version cannot have written.
 var ErrMalformed = errors.New("malformed data")
 
+// ErrVersion reports an entry or checkpoint in a format that this version does not know.
+var ErrVersion = errors.New("unknown format version")
+
 // failure carries an error from a decoder or the archive up to the exported method, which calls catch. Almost
 // every step may load a table, and none of them can go on without it.
 type failure struct{ err error }

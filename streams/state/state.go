@@ -140,7 +140,7 @@ func (s *State) Apply(entry []byte, out *Output) (err error) {
 	s.out = out
 	require(len(entry) >= EntryHeaderSize, "truncated entry")
 	if entry[0] != version {
-		return fmt.Errorf("log entry has format version %d, but this program reads version %d", entry[0], version)
+		return fmt.Errorf("%w %d of a log entry", ErrVersion, entry[0])
 	}
 	s.advance(int64(binary.LittleEndian.Uint64(entry[1:])), int64(binary.LittleEndian.Uint64(entry[9:])))
 
