@@ -1,0 +1,156 @@
+package jetstream
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"shoal/node/pubsub"
+	"shoal/streams"
+	"shoal/streams/api"
+)
+
+// account serves the streams of one account.
+type account struct {
+	service       *Service
+	name          string
+	currentLimits atomic.Pointer[api.AccountLimits]
+
+	intake    intake
+	lanes     lanes
+	out       *pubsub.Local // sends responses and advisories
+	acks      *pubsub.Local // sends for the engine's goroutines, which must not wait behind a large response
+	publisher *streams.Publisher
+	fast      fastBatches
+	requests  requestCounts
+	consumers accountConsumers
+
+	mu      sync.RWMutex // guards streams
+	streams map[string]*stream
+}
+
+func (s *Service) startAccount(name string, limits api.AccountLimits) (err error) {
+	a := &account{service: s, name: name, streams: make(map[string]*stream)}
+	a.currentLimits.Store(&limits)
+	a.lanes.account, a.fast.account = a, a
+	a.publisher = s.engine.NewPublisher(a.acknowledge)
+	defer func() {
+		if err != nil {
+			a.close()
+		}
+	}()
+	if a.out, err = s.broker.NewLocal(pubsub.LocalOptions{Account: name}); err != nil {
+		return err
+	}
+	if a.acks, err = s.broker.NewLocal(pubsub.LocalOptions{Account: name}); err != nil {
+		return err
+	}
+	if err := a.intake.open(a); err != nil {
+		return err
+	}
+	if err := a.startConsumers(); err != nil {
+		a.intake.close()
+		return err
+	}
+	s.setAccount(name, a)
+	for _, stored := range s.engine.Streams(name) {
+		(&stream{Stream: stored, account: a}).serve()
+	}
+	a.intake.subscribe(apiPrefix+">", nil)
+	for _, st := range a.streamList() {
+		st.startSources() // they make requests
+	}
+	return nil
+}
+
+// stop ends all work. Publishes that are in the engine's queue are still acknowledged until close.
+func (a *account) stop() {
+	a.intake.close()
+	a.lanes.wait()
+	a.fast.stop()
+	for _, st := range a.streamList() {
+		st.stopSources()
+	}
+	for _, st := range a.streamList() {
+		st.stopConsumers(false)
+	}
+	a.stopConsumers()
+}
+
+func (a *account) close() {
+	for _, l := range []*pubsub.Local{a.out, a.acks} {
+		if l != nil {
+			l.Close()
+		}
+	}
+}
+
+func (a *account) limits() api.AccountLimits { return *a.currentLimits.Load() }
+
+func (a *account) configLimits() api.Limits {
+	return api.Limits{Server: a.service.options().Limits, Account: a.limits()}
+}
+
+// stream returns the named stream, or nil.
+func (a *account) stream(name string) *stream {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	return a.streams[name]
+}
+
+// streamList returns the streams, sorted by name.
+func (a *account) streamList() []*stream {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	list := make([]*stream, 0, len(a.streams))
+	for _, name := range slices.Sorted(maps.Keys(a.streams)) {
+		list = append(list, a.streams[name])
+	}
+	return list
+}
+
+// setStream makes a stream visible to clients, or hides it if st is nil.
+func (a *account) setStream(name string, st *stream) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.streams[name] = st; st == nil {
+		delete(a.streams, name)
+	}
+}
+
+func (a *account) info() api.AccountInfo {
+	usage := a.service.engine.Usage(a.name)
+	info := api.AccountInfo{
+		Memory:          usage.Memory,
+		Storage:         usage.Storage,
+		ReservedMemory:  usage.ReservedMemory,
+		ReservedStorage: usage.ReservedStorage,
+		Limits:          a.limits(),
+		Domain:          a.service.options().Domain,
+		API:             a.requests.stats(),
+	}
+	for _, st := range a.streamList() {
+		info.Streams++
+		info.Consumers += st.consumerCount()
+	}
+	return info
+}
+
+// send publishes messages as one batch. An invalid message is left out, so that one client's odd reply subject
+// does not cost the others their responses.
+func (s *Service) send(l *pubsub.Local, messages ...pubsub.Message) {
+	if len(messages) == 0 {
+		return
+	}
+	switch _, err := l.Publish(messages...); {
+	case err == nil || errors.Is(err, pubsub.ErrClosed):
+	case len(messages) == 1:
+		s.log.Debug("Cannot send a JetStream message", "error", err)
+	default:
+		for _, m := range messages {
+			s.send(l, m)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package jetstream
+
+import (
+	"crypto/rand"
+	"time"
+
+	"shoal/node/pubsub"
+	"shoal/streams"
+)
+
+const advisoryPrefix = "$JS.EVENT.ADVISORY."
+
+// advise publishes an advisory if it has a subscriber. fields is a struct or a map.
+func (a *account) advise(subject, kind string, fields any) {
+	a.service.advise(a.out, subject, kind, fields)
+}
+
+func (s *Service) advise(l *pubsub.Local, subject, kind string, fields any) {
+	if subject = advisoryPrefix + subject; !l.HasInterest(subject) {
+		return
+	}
+	head := struct {
+		Type   string    `json:"type"`
+		ID     string    `json:"id"`
+		Time   time.Time `json:"timestamp"`
+		Domain string    `json:"domain,omitempty"`
+	}{"io.nats.jetstream.advisory.v1." + kind, rand.Text()[:22], time.Now().UTC(), s.options().Domain}
+	if payload, err := mergeJSON(head, fields); err == nil {
+		s.send(l, pubsub.Message{Subject: subject, Payload: payload})
+	}
+}
+
+func (r *request) audit(response []byte) {
+	a := r.account
+	if !a.out.HasInterest(advisoryPrefix + "API") {
+		return
+	}
+	a.advise("API", "api_audit", struct {
+		Server   string            `json:"server"`
+		Client   map[string]string `json:"client"`
+		Subject  string            `json:"subject"`
+		Request  string            `json:"request,omitempty"`
+		Response string            `json:"response"`
+	}{a.service.host.Name(), map[string]string{"acc": a.name}, r.subject, string(r.body), string(response)})
+}
+
+func (st *stream) adviseAction(event, action string) {
+	st.account.advise("STREAM."+event+"."+st.Name(), "stream_action", map[string]string{"stream": st.Name(), "action": action})
+}
+
+func (s *Service) adviseBatchAbandoned(st *streams.Stream, id, reason string) {
+	if a := s.account(st.Account()); a != nil {
+		a.advise("STREAM.BATCH_ABANDONED."+st.Name(), "stream_batch_abandoned", map[string]string{"stream": st.Name(), "batch": id, "reason": reason})
+	}
+}
+
+// adviseOutOfStorage reports a full disk in the system account.
+func (s *Service) adviseOutOfStorage() {
+	_, system := s.host.Accounts()
+	if l, err := s.broker.NewLocal(pubsub.LocalOptions{Account: system}); err == nil {
+		defer l.Close()
+		s.advise(l, "SERVER.OUT_OF_STORAGE", "server_out_of_space", map[string]string{"server": s.host.Name(), "server_id": s.host.ID()})
+	}
+}

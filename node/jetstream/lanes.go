@@ -1,0 +1,121 @@
+package jetstream
+
+import (
+	"sync"
+
+	"shoal/node/pubsub"
+)
+
+// maxLaneBytes limits the size of the jobs that wait in one account.
+const maxLaneBytes = 64 << 20
+
+// laneKey names a lane. The jobs of a lane run one at a time, in order.
+type laneKey struct {
+	kind   laneKind
+	stream string
+}
+
+type laneKind uint8
+
+const (
+	laneCalls    laneKind = iota
+	laneDirect            // direct gets, which need not wait for a call that writes
+	laneRefusals          // never waits for the disk
+	numLaneKinds
+)
+
+type job struct {
+	size int
+	run  func(*outbox)
+}
+
+// lanes runs the work that the intake may not do. Only a lane with jobs has a goroutine.
+type lanes struct {
+	account *account
+	workers sync.WaitGroup
+
+	mu     sync.Mutex        // guards the rest
+	queues map[laneKey][]job // has a key for each goroutine
+	load   [numLaneKinds]struct{ jobs, bytes int }
+}
+
+// add queues a job. It reports false if too many wait.
+func (l *lanes) add(key laneKey, j job) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	load := &l.load[key.kind]
+	if load.bytes >= maxLaneBytes || key.kind != laneRefusals && load.jobs >= l.account.service.options().MaxRequests {
+		return false
+	}
+	load.jobs++
+	load.bytes += j.size
+	if l.queues == nil {
+		l.queues = make(map[laneKey][]job)
+	}
+	queue, running := l.queues[key]
+	l.queues[key] = append(queue, j)
+	if !running {
+		l.workers.Go(func() { l.work(key) })
+	}
+	return true
+}
+
+// refuse sends a response on behalf of the intake. It drops the response if too many wait.
+func (l *lanes) refuse(m pubsub.Message) {
+	const overhead = 256
+	if m.Subject != "" {
+		l.add(laneKey{kind: laneRefusals}, job{overhead + len(m.Subject) + len(m.Payload), func(out *outbox) { out.add(m) }})
+	}
+}
+
+func (l *lanes) work(key laneKey) {
+	out := outbox{account: l.account}
+	for jobs := l.next(key, nil); len(jobs) > 0; jobs = l.next(key, jobs) {
+		for _, j := range jobs {
+			j.run(&out)
+		}
+		out.flush()
+	}
+}
+
+// next releases the finished jobs and returns some that wait. If there are none, the lane ends.
+func (l *lanes) next(key laneKey, finished []job) []job {
+	const maxJobs = 256
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, j := range finished {
+		l.load[key.kind].jobs--
+		l.load[key.kind].bytes -= j.size
+	}
+	clear(finished)
+	queue := l.queues[key]
+	n := min(len(queue), maxJobs)
+	if l.queues[key] = queue[n:]; n == 0 {
+		delete(l.queues, key)
+	}
+	return queue[:n]
+}
+
+// wait returns when all jobs are done. The intake must be closed.
+func (l *lanes) wait() { l.workers.Wait() }
+
+// outbox collects the responses of a lane, so that a client gets many in one write.
+type outbox struct {
+	account  *account
+	messages []pubsub.Message
+	size     int
+}
+
+const maxOutboxBytes = 256 << 10
+
+func (o *outbox) add(m pubsub.Message) {
+	o.messages = append(o.messages, m)
+	if o.size += len(m.Header) + len(m.Payload); o.size >= maxOutboxBytes {
+		o.flush()
+	}
+}
+
+func (o *outbox) flush() {
+	o.account.service.send(o.account.out, o.messages...)
+	o.messages, o.size = o.messages[:0], 0
+}

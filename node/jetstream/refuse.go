@@ -1,0 +1,51 @@
+package jetstream
+
+import (
+	"cmp"
+	"strings"
+
+	"shoal/node/pubsub"
+	"shoal/streams/api"
+)
+
+// refuseIn answers API requests in the given accounts, and in no others, with the error that they have no streams.
+func (s *Service) refuseIn(accounts map[string]bool, system string) {
+	for name, l := range s.refusers {
+		if !accounts[name] {
+			l.Close()
+			delete(s.refusers, name)
+		}
+	}
+	for name, refused := range accounts {
+		if !refused || s.refusers[name] != nil {
+			continue
+		}
+		l, err := s.broker.NewLocal(pubsub.LocalOptions{Account: name})
+		if err != nil {
+			continue // a later reload has removed the account
+		}
+		s.refusers[name] = l
+		handle := func(m *pubsub.Message) {
+			// A nats-server copies the requests of all its accounts to the system account.
+			if isCopy := name == system && api.Header(m.Header, headerRequestInfo) != nil; m.Reply != "" && !isCopy {
+				s.send(l, refusal(m))
+			}
+		}
+		_, _ = l.Subscribe(pubsub.LocalSubscription{Subject: apiPrefix + ">", Private: true, NoImports: true, Handle: handle}) // valid and open
+	}
+}
+
+func refusal(m *pubsub.Message) pubsub.Message {
+	if strings.HasPrefix(m.Subject, directPrefix) || strings.HasPrefix(m.Subject, pullPrefix) {
+		return noResponders(m.Subject, m.Reply)
+	}
+	c, _ := findCall(m.Subject)
+	return pubsub.Message{Subject: m.Reply, Payload: c.encode(nil, cmp.Or(checkLevel(m.Header), api.CodeNotEnabledForAccount.Err()))}
+}
+
+// noResponders returns the response that the broker would give if the service did not subscribe to the whole API.
+func noResponders(subject, reply string) pubsub.Message {
+	return pubsub.Message{Subject: reply, Header: api.AppendHeader(statusHeader("503"), headerSubject, subject)}
+}
+
+func statusHeader(status string) []byte { return []byte("NATS/1.0 " + status + "\r\n\r\n") }

@@ -1,0 +1,144 @@
+package jetstream
+
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"shoal/node/pubsub"
+	"shoal/streams/api"
+	"shoal/subjects"
+	"shoal/wire"
+)
+
+const (
+	apiPrefix    = "$JS.API."
+	directPrefix = apiPrefix + "DIRECT.GET."
+	pullPrefix   = apiPrefix + "CONSUMER.MSG.NEXT."
+)
+
+// request is a message to the API.
+type request struct {
+	account        *account
+	call           *call // nil for a direct get
+	subject, reply string
+	args           []string // the tokens after the name of the call
+	header, body   []byte
+}
+
+// takeRequest copies a request into its lane. It runs in the intake.
+func (a *account) takeRequest(op *wire.Op) {
+	if rest, ok := bytes.CutPrefix(op.Subject, []byte(pullPrefix)); ok && subjects.NumTokens(rest) == 2 {
+		return // consumers have their own subscription
+	}
+	data := bytes.Clone(op.Payload)
+	r := &request{account: a, subject: string(op.Subject), reply: string(op.Reply), header: data[:op.HeaderLen], body: data[op.HeaderLen:]}
+	size := len(r.subject) + len(r.reply) + len(data)
+	if rest, ok := strings.CutPrefix(r.subject, directPrefix); ok {
+		r.args = strings.SplitN(rest, ".", 2)
+		if r.reply != "" && !a.lanes.add(laneKey{laneDirect, r.args[0]}, job{size, r.directGet}) {
+			a.lanes.refuse(r.status(statusTooManyRequests))
+		}
+		return
+	}
+	var key laneKey
+	if r.call, r.args = findCall(r.subject); len(r.args) > 0 {
+		key.stream = r.args[0]
+	}
+	if !a.lanes.add(key, job{size, r.execute}) {
+		r.count(true)
+		a.lanes.refuse(pubsub.Message{Subject: r.reply, Payload: r.call.encode(nil, api.CodeTooManyRequests.Err())})
+	}
+}
+
+func (r *request) execute(*outbox) {
+	if r.account.service.running.Err() != nil {
+		r.respond(nil, api.CodeUnavailable.Err())
+	} else if err := checkLevel(r.header); err != nil {
+		r.respond(nil, err)
+	} else if result, err := r.call.handle(r); result != nil || err != nil {
+		r.respond(result, err)
+	}
+}
+
+// checkLevel refuses a request that needs a later version of the API.
+func checkLevel(header []byte) *api.Error {
+	if text := api.Header(header, api.HeaderRequiredLevel); text != nil {
+		if level, err := strconv.Atoi(string(text)); err != nil || level > api.Level {
+			return api.CodeAPILevel.Err()
+		}
+	}
+	return nil
+}
+
+// respond sends err, or result if err is nil.
+func (r *request) respond(result any, err *api.Error) {
+	a := r.account
+	response := r.call.encode(result, err)
+	if len(response) > pubsub.MaxRoutedPayload {
+		err = api.CodeStreamFailed.Err("the response is too large")
+		response = r.call.encode(nil, err)
+	}
+	audited := err != nil || !r.call.noAudit
+	if audited {
+		r.count(err != nil)
+	}
+	if r.reply != "" {
+		a.service.send(a.out, pubsub.Message{Subject: r.reply, Payload: response})
+	}
+	if audited {
+		r.audit(response)
+	}
+}
+
+// decode parses the body into v. An empty body leaves v unchanged.
+func (r *request) decode(v any) *api.Error {
+	return api.Decode(r.body, v, !r.account.service.options().AllowUnknownFields)
+}
+
+// decodeOptional is decode, but ignores a body that does not begin like a JSON object or array.
+func (r *request) decodeOptional(v any) *api.Error {
+	if body := bytes.TrimSpace(r.body); len(body) == 0 || body[0] != '{' && body[0] != '[' {
+		return nil
+	}
+	return r.decode(v)
+}
+
+// isEmpty reports whether the body is missing or an empty object.
+func (r *request) isEmpty() bool {
+	var fields map[string]json.RawMessage
+	return len(r.body) == 0 || json.Unmarshal(r.body, &fields) == nil && len(fields) == 0
+}
+
+// stream returns the stream that the subject names.
+func (r *request) stream() (*stream, *api.Error) {
+	st := r.account.stream(r.args[0])
+	if st == nil {
+		return nil, api.CodeStreamNotFound.Err()
+	}
+	st.settle()
+	return st, nil
+}
+
+// page returns at most limit elements of list, from offset on.
+func page[T any](list []T, offset, limit int) ([]T, api.Page) {
+	offset = min(max(offset, 0), len(list))
+	return list[offset:min(offset+limit, len(list))], api.Page{Total: len(list), Offset: offset, Limit: limit}
+}
+
+type requestCounts struct{ total, errors atomic.Uint64 }
+
+func (c *requestCounts) stats() api.APIStats {
+	return api.APIStats{Level: api.Level, Total: c.total.Load(), Errors: c.errors.Load()}
+}
+
+func (r *request) count(failed bool) {
+	for _, c := range []*requestCounts{&r.account.requests, &r.account.service.requests} {
+		c.total.Add(1)
+		if failed {
+			c.errors.Add(1)
+		}
+	}
+}

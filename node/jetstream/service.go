@@ -1,0 +1,301 @@
+package jetstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"shoal/node/pubsub"
+	"shoal/streams"
+	"shoal/streams/api"
+	"shoal/streams/disk"
+)
+
+// Reasons that [Service.Err] gives besides failures.
+var (
+	ErrStarting = errors.New("the streams are starting")
+	ErrStopped  = errors.New("the streams have stopped")
+)
+
+// Host is the node that runs a [Service].
+type Host interface {
+	// Name returns the display name of the server.
+	Name() string
+	// ID returns the server ID.
+	ID() string
+	// Logger returns the server's log.
+	Logger() *slog.Logger
+	// Accounts returns the configured accounts and the name of the system account.
+	Accounts() (list []pubsub.AccountOptions, system string)
+	// AwaitTurn is called when the store is open. It returns when no peer serves streams, or when ctx ends.
+	AwaitTurn(ctx context.Context)
+}
+
+// Service serves the streams of a node. Its methods are safe for concurrent use.
+type Service struct {
+	broker *pubsub.Broker
+	host   Host
+	log    *slog.Logger
+	opts   atomic.Pointer[Options]
+
+	engine   *streams.Engine // set before isOpen
+	isOpen   atomic.Bool
+	diskSize atomic.Int64 // the default of MaxStorage
+	started  chan struct{}
+	reloads  chan chan struct{} // holds a reload that Run has not begun; Run closes the element when done
+	running  context.Context    // its cause is the reason for the stop
+	stop     context.CancelCauseFunc
+
+	// Only Run changes the accounts. It replaces the map.
+	accounts atomic.Pointer[map[string]*account]
+	refusers map[string]*pubsub.Local // for the accounts without streams
+
+	catalog        catalog
+	requests       requestCounts
+	fastBatches    atomic.Int64 // open in all accounts
+	overloadLogged atomic.Int64 // number of the last interval with a log line
+	ackBuffers     sync.Pool
+	consumers      serviceConsumers
+}
+
+// New returns a service that does nothing until [Service.Run].
+func New(broker *pubsub.Broker, host Host, o Options) (*Service, error) {
+	if err := o.Validate(host.Accounts()); err != nil {
+		return nil, err
+	}
+	s := &Service{
+		broker:   broker,
+		host:     host,
+		log:      host.Logger(),
+		started:  make(chan struct{}),
+		reloads:  make(chan chan struct{}, 1),
+		refusers: make(map[string]*pubsub.Local),
+	}
+	s.running, s.stop = context.WithCancelCause(context.Background())
+	s.opts.Store(o.withDefaults())
+	s.accounts.Store(&map[string]*account{})
+	return s, nil
+}
+
+// Run opens the store and serves it until ctx ends, the store fails or [Service.Stop] is called. It acknowledges
+// the publishes that it has taken, and closes the store. The error is nil if ctx has ended.
+func (s *Service) Run(ctx context.Context) error {
+	defer context.AfterFunc(ctx, func() { s.Stop(ErrStopped) })()
+	err := s.run()
+	s.Stop(err)
+	if cause := s.Err(); cause != ErrStopped {
+		return cause
+	}
+	return err
+}
+
+func (s *Service) run() (err error) {
+	o := s.options()
+	fs := o.FS
+	if fs == nil {
+		dir, err := s.openDir(o.StoreDir)
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		fs = dir
+	}
+	s.engine, err = streams.Open(streams.Options{
+		FS:               fs,
+		Log:              s.log,
+		Batch:            o.batchLimits(),
+		OnRepublish:      s.republish,
+		OnBatchAbandoned: s.adviseBatchAbandoned,
+		OnFull:           s.adviseOutOfStorage,
+		OnFailure:        s.Stop,
+	})
+	if err != nil {
+		return err
+	}
+	s.diskSize.Store(math.MaxInt64)
+	if free, err := fs.Free(); err == nil {
+		s.diskSize.Store(max(free, free+int64(s.engine.Usage("").Storage))) // the sum may overflow
+	}
+	s.isOpen.Store(true)
+	if s.host.AwaitTurn(s.running); s.running.Err() == nil {
+		err = s.serve()
+	}
+	err = cmp.Or(err, s.engine.Close())
+	for _, a := range *s.accounts.Swap(&map[string]*account{}) {
+		a.close()
+	}
+	return err
+}
+
+func (s *Service) openDir(storeDir string) (*disk.Dir, error) {
+	foreign := filepath.Join(storeDir, "jetstream")
+	if entries, _ := os.ReadDir(foreign); len(entries) > 0 {
+		s.log.Warn(foreign + " holds streams of nats-server, which shoal neither reads nor changes; copy them with shoal stream import")
+	}
+	dir, err := disk.Open(filepath.Join(storeDir, "streams"))
+	if err != nil && !errors.Is(err, disk.ErrLocked) {
+		err = fmt.Errorf("%w; set --store_dir to a directory that this user can write", err)
+	}
+	return dir, err
+}
+
+// serve runs the accounts until the service stops.
+func (s *Service) serve() error {
+	if err := s.startConsumers(); err != nil {
+		return err
+	}
+	defer s.stopConsumers()
+	s.configure()
+	s.log.Info("Streams are stored in "+s.options().StoreDir, "streams", s.engine.Usage("").Streams)
+	close(s.started)
+	for {
+		select {
+		case done := <-s.reloads:
+			s.configure()
+			close(done)
+		case <-s.running.Done():
+			s.refuseIn(nil, "")
+			for _, a := range s.accountList() {
+				a.stop()
+			}
+			return nil
+		}
+	}
+}
+
+// configure applies the options: it sets the limits, and starts and stops accounts.
+func (s *Service) configure() {
+	o := s.options()
+	maxStorage := int64(-1) // the engine notices a full disk
+	if o.MaxStorage != 0 {
+		maxStorage = max(o.MaxStorage, 0)
+	}
+	s.engine.SetLimits("", max(o.MaxMemory, 0), maxStorage)
+
+	all, system := s.host.Accounts()
+	enabled := o.accountLimits(all, system)
+	for _, a := range s.accountList() {
+		if _, ok := enabled[a.name]; !ok {
+			a.stop()
+			s.setAccount(a.name, nil)
+			a.close()
+		}
+	}
+	refused := map[string]bool{system: true}
+	for _, a := range withGlobal(all) {
+		_, ok := enabled[a.Name]
+		refused[a.Name] = !ok && !importsService(&a, apiPrefix+">")
+	}
+	s.refuseIn(refused, system)
+	for name, limits := range enabled {
+		s.engine.SetLimits(name, limits.MaxMemory, limits.MaxStorage)
+		if a := s.account(name); a != nil {
+			a.currentLimits.Store(&limits)
+		} else if err := s.startAccount(name, limits); err != nil {
+			s.log.Error("Cannot serve the streams of an account", "account", name, "error", err)
+		}
+	}
+	if len(enabled) == 0 {
+		s.log.Warn("No account may use streams; add jetstream: enabled to an account")
+	}
+	for _, name := range s.engine.Accounts() {
+		if _, ok := enabled[name]; !ok && s.engine.Usage(name).Streams > 0 {
+			s.log.Warn("The streams of an account are kept but not served, because it has no jetstream key", "account", name)
+		}
+	}
+}
+
+// reloadTimeout limits the wait for a reload, which may need a disk that hangs.
+const reloadTimeout = 5 * time.Second
+
+// Reload applies options that have passed [Options.Validate] and [Options.CheckReload], and the host's current
+// accounts. If the store is slow, the change completes after Reload has returned.
+func (s *Service) Reload(o Options) {
+	s.opts.Store(o.withDefaults())
+	done := make(chan struct{})
+	select {
+	case s.reloads <- done:
+	default:
+		return // the waiting reload will see these options
+	}
+	select {
+	case <-done:
+	case <-s.running.Done():
+	case <-time.After(reloadTimeout):
+	}
+}
+
+// Stop makes [Service.Run] end with the given error. It does not wait.
+func (s *Service) Stop(reason error) { s.stop(reason) }
+
+// Started is closed when the service begins to serve. That never happens if it fails before.
+func (s *Service) Started() <-chan struct{} { return s.started }
+
+// Err returns the reason why streams are not served, or nil.
+func (s *Service) Err() error {
+	if err := context.Cause(s.running); err != nil {
+		return err
+	}
+	select {
+	case <-s.started:
+		return nil
+	default:
+		return ErrStarting
+	}
+}
+
+// OldestStream returns the creation time of the oldest stream, or the zero time if there is none. It reports false
+// until the store is open.
+func (s *Service) OldestStream() (created time.Time, known bool) {
+	if !s.isOpen.Load() {
+		return created, false
+	}
+	for _, account := range s.engine.Accounts() {
+		for _, st := range s.engine.Streams(account) {
+			if created.IsZero() || st.Created().Before(created) {
+				created = st.Created()
+			}
+		}
+	}
+	return created, true
+}
+
+func (s *Service) options() *Options { return s.opts.Load() }
+
+// Options returns the options in effect, with defaults. A MaxMemory or MaxStorage of 0 allows no such streams.
+func (s *Service) Options() Options {
+	o := *s.options()
+	o.MaxMemory, o.MaxStorage = max(o.MaxMemory, 0), max(cmp.Or(o.MaxStorage, s.diskSize.Load()), 0)
+	return o
+}
+
+func (s *Service) cluster() *api.ClusterInfo { return &api.ClusterInfo{Leader: s.host.Name()} }
+
+func (s *Service) apiStats() api.APIStats { return s.requests.stats() }
+
+// account returns the named account, or nil if it may not use streams.
+func (s *Service) account(name string) *account { return (*s.accounts.Load())[name] }
+
+// accountList returns the accounts that may use streams, sorted by name.
+func (s *Service) accountList() []*account {
+	return slices.SortedFunc(maps.Values(*s.accounts.Load()), func(a, b *account) int { return cmp.Compare(a.name, b.name) })
+}
+
+// setAccount adds an account, or removes it if a is nil.
+func (s *Service) setAccount(name string, a *account) {
+	accounts := maps.Clone(*s.accounts.Load())
+	if accounts[name] = a; a == nil {
+		delete(accounts, name)
+	}
+	s.accounts.Store(&accounts)
+}
