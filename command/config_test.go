@@ -70,7 +70,7 @@ func TestConfigIsTested(t *testing.T) {
 	}
 	for _, tt := range []struct{ text, want string }{
 		{"max_paylod: 1\nprot: 4222", "FILE:1:1: unknown key \"max_paylod\", did you mean max_payload?\nshoal: FILE:2:1: unknown key"},
-		{"jetstream {}", "FILE:1:1: jetstream: shoal has no JetStream; remove it, or start with --ignore_unsupported\n"},
+		{"mqtt {}", "FILE:1:1: mqtt: shoal has no MQTT; remove it, or start with --ignore_unsupported\n"},
 		{"port: 4222\nmax_payload: 65MB", "FILE:2:1: max_payload: 68157440 exceeds max_pending (67108864)\n"},
 		{"accounts { A { imports: [ { stream: {account: B, subject: x} } ] } }", "FILE:1:12: account \"A\": import of \"x\""},
 		{"accounts {\n\t\"BANK x\" {}\n}", "FILE:2:3: account \"BANK x\": a name has no blanks"},
@@ -84,9 +84,9 @@ func TestConfigIsTested(t *testing.T) {
 			t.Errorf("status %d, %q, %q\nwant %q", status, stdout, stderr, want)
 		}
 	}
-	path := writeConfig(t, "jetstream {}")
+	path := writeConfig(t, "mqtt {}")
 	status, stdout, stderr = runCommand("", "-t", "--config", path, "--ignore_unsupported")
-	if status != 0 || !strings.Contains(stdout, "is valid") || !strings.HasPrefix(stderr, "shoal: "+path+":1:1: jetstream: shoal has no JetStream: ignored") {
+	if status != 0 || !strings.Contains(stdout, "is valid") || !strings.HasPrefix(stderr, "shoal: "+path+":1:1: mqtt: shoal has no MQTT: ignored") {
 		t.Errorf("status %d, %q, %q", status, stdout, stderr)
 	}
 	if status, _, stderr := runCommand("", "-t"); status != 1 || !strings.Contains(stderr, "-t: needs --config") {

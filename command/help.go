@@ -24,7 +24,7 @@ const helpColumn = 31
 const allHelp = "all"
 
 // commonFlags are the server flags that the short help lists.
-var commonFlags = []string{"config", "addr", "port", "user", "pass", "tlscert", "tlskey", "join", "cluster_pass_file", "log", "debug", "http_port"}
+var commonFlags = []string{"config", "addr", "port", "jetstream", "user", "pass", "tlscert", "tlskey", "join", "cluster_pass_file", "log", "debug", "http_port"}
 
 // helpCommand is `shoal help`.
 func helpCommand(std console.Streams) *cli.Command {

@@ -29,6 +29,8 @@ type memoryLimit struct {
 const (
 	pendingShare = 0.25
 	runtimeShare = 0.75
+	// memoryStreamShare is the part of runtimeShare that pending messages leave.
+	memoryStreamShare = runtimeShare - pendingShare
 	// minPendingBudget holds a few messages of the default maximum size.
 	minPendingBudget = 8 << 20
 )
@@ -38,6 +40,9 @@ func (s *settings) applyMachineLimits() {
 	s.Node.OpenFiles, s.memory = openFileLimit(), availableMemory(os.DirFS("/"))
 	if s.Node.PendingBudget == 0 {
 		s.Node.PendingBudget, s.autoBudget = pendingBudget(s.memory), true
+	}
+	if j := &s.Node.JetStream; j.Enabled && j.MaxMemory == 0 {
+		j.MaxMemory = int64(memoryStreamShare * float64(s.memory.bytes))
 	}
 }
 

@@ -73,11 +73,7 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 		warnings = append(warnings, config.Warning{Position: config.Position{File: path},
 			Text: "--cluster names no user, so the password in cluster { authorization } is ignored, and any server can join"})
 	}
-	missing, err := checkUnsupported(set, ignoreUnsupported)
-	if err != nil {
-		return nil, nil, err
-	}
-	warnings = append(warnings, missing...)
+	s.applyStreamFlags(set)
 	set.Visit(func(f *flag.Flag) { s.ForgetPosition(f.Name) })
 	s.applyFlags()
 	at, _ := s.Position("allow_non_tls")
@@ -159,7 +155,7 @@ func (s *settings) flags() []cli.Flag {
 			Usage: "signal a running server: stop (kill), quit, term, ldm (lame duck mode), reload (configuration) or reopen " +
 				"(log file); PID may be a pid file, `CMD[=PID]`",
 			Destination: &s.signal},
-	}, clusterFlags(s), gossipFlags(s), []cli.Flag{
+	}, s.streamFlags(), clusterFlags(s), gossipFlags(s), []cli.Flag{
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_connections",
 			Usage: "maximum number of clients; -1 refuses all, `N`",
 			Value: cmdline.NonzeroInt(&o.MaxConnections, -1, math.MaxInt32, "0 is not a valid limit, use -1 to refuse all clients")},
@@ -196,7 +192,7 @@ func (s *settings) flags() []cli.Flag {
 			Usage: "require this `TOKEN` from clients; may be a bcrypt hash", Destination: &s.login.Token},
 		&cli.GenericFlag{Category: categoryAuth, Name: "auth_timeout",
 			Usage: "timeout for a client's login, `TIME`", DefaultText: node.DefaultAuthTimeout.String(), Value: cmdline.Duration(&o.AuthTimeout)},
-	}, s.systemUser.flags(), s.tlsFlags(), s.webSocketFlags(), unsupportedFlags(), []cli.Flag{
+	}, s.systemUser.flags(), s.tlsFlags(), s.webSocketFlags(), []cli.Flag{
 		&cli.StringFlag{Category: categoryLogging, Name: "log", Aliases: []string{"l"},
 			Usage: "append the log to `FILE`", DefaultText: "standard error", Value: s.Log.File, Destination: &s.Log.File},
 		&cli.GenericFlag{Category: categoryLogging, Name: "log_size_limit",

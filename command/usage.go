@@ -31,8 +31,6 @@ func usageError(c *cli.Context, err error, isCommand bool) error {
 		switch name := nearestFlag(c.Command.Flags, m[1]); {
 		case m[1] == allHelp:
 			hint = "did you mean shoal help " + allHelp + "?"
-		case slices.Contains(unsupportedNames, name):
-			hint = noJetStream
 		case name != "":
 			hint = "did you mean " + dashed(name) + "?"
 		case isCommand:

@@ -7,6 +7,7 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/clients"
+	"shoal/streams/api"
 	"shoal/wire"
 )
 
@@ -42,6 +43,7 @@ type clientHost struct{ n *Node }
 func (h clientHost) Info() wire.ServerInfo {
 	n := h.n
 	info := wire.ServerInfo{ID: n.id, Name: n.Name(), Version: ProtocolVersion, LameDuck: n.isSendingAway()}
+	info.JetStream, info.Domain, info.APILevel = n.streams.isActive(), n.options().JetStream.Domain, api.Level
 	if n.options().Cluster.Port != 0 {
 		info.Cluster = n.ClusterName()
 	}

@@ -18,6 +18,7 @@ func (n *Node) meshOptions(o *Options) mesh.Options {
 		Version:            Version,
 		ProtocolVersion:    ProtocolVersion,
 		Settings:           n.settings(),
+		JetStream:          o.JetStream.Enabled,
 		SystemAccount:      o.SystemAccount,
 		MaxPayload:         o.MaxPayload,
 		MaxPingsOut:        o.MaxPingsOut,
@@ -38,7 +39,10 @@ func (h meshHost) Status() (draining, lameDuck, tracing bool) {
 	return h.Draining(), h.state.isLameDuck(), h.system != nil
 }
 
-func (h meshHost) PeersChanged() { h.clients.PeersChanged() }
+func (h meshHost) PeersChanged() {
+	h.clients.PeersChanged()
+	h.streams.notePeers()
+}
 
 func (h meshHost) FreeFile() {
 	h.clients.FreeFiles()

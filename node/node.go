@@ -22,6 +22,7 @@ type Node struct {
 	clients *clients.Server
 	mesh    *mesh.Mesh
 	system  *SystemClient // nil without a system service
+	streams *streamHost   // nil without JetStream
 
 	opts     atomic.Pointer[Options]
 	reloadMu sync.Mutex // serializes the replacement of opts and of the options of the parts
@@ -76,6 +77,9 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 		return nil, err
 	}
 	if n.mesh, err = mesh.New(n.broker, meshHost{n}, n.meshOptions(&opts)); err != nil {
+		return nil, err
+	}
+	if n.streams, err = newStreamHost(n); err != nil {
 		return nil, err
 	}
 	n.handleRequests()

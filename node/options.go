@@ -7,8 +7,10 @@ import (
 	"log/slog"
 	"time"
 
+	"shoal/node/jetstream"
 	"shoal/node/pubsub"
 	"shoal/node/transport"
+	"shoal/streams/api"
 )
 
 // Version is the version of shoal.
@@ -17,7 +19,7 @@ const Version = "0.1.0"
 // ProtocolVersion is the version that INFO announces. Client libraries parse it as a semantic
 // version and switch features on by it, so it names the nats-server release whose client protocol
 // shoal speaks, not the version of shoal.
-const ProtocolVersion = "2.15.2"
+const ProtocolVersion = api.Version
 
 // LevelTrace is the log level of protocol lines, below [slog.LevelDebug].
 const LevelTrace = pubsub.LevelTrace
@@ -133,6 +135,9 @@ type Options struct {
 	// set, and reports whether it does. If Leave is nil, the node refuses such orders.
 	Leave func(now bool) bool
 
+	// JetStream configures streams. They are off unless its field Enabled is set.
+	JetStream jetstream.Options
+
 	// NoHeaders disables message headers, for very old clients.
 	NoHeaders bool
 	// MaxTracedPayload is the number of payload bytes that a traced message shows; 0 shows all.
@@ -215,13 +220,16 @@ func (o Options) Validate() error {
 	if o.LameDuckGrace > o.LameDuckDuration {
 		return fmt.Errorf("lame_duck_grace_period: %v exceeds lame_duck_duration (%v)", o.LameDuckGrace, o.LameDuckDuration)
 	}
+	if err := o.JetStream.Validate(o.Accounts, o.SystemAccount); err != nil {
+		return err
+	}
 	return o.Cluster.Validate()
 }
 
 // brokerOptions returns the part of o that the broker needs.
 func (n *Node) brokerOptions(o *Options) pubsub.Options {
 	return pubsub.Options{
-		Accounts:              o.Accounts,
+		Accounts:              o.JetStream.WithDomain(o.Accounts),
 		SystemAccount:         o.SystemAccount,
 		MaxControlLine:        o.MaxControlLine,
 		MaxPayload:            o.MaxPayload,

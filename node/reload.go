@@ -36,6 +36,9 @@ func (n *Node) Reload(ctx context.Context, opts Options) error {
 		return err
 	}
 	n.opts.Store(&opts)
+	if s := n.JetStream(); s != nil {
+		s.Reload(opts.JetStream)
+	}
 	if err := n.mesh.Reload(ctx, n.meshOptions(&opts)); err != nil {
 		return err
 	}
@@ -89,5 +92,5 @@ func (o *Options) checkReload(other *Options) error {
 	if (len(a.GossipKeys) > 0) != (len(b.GossipKeys) > 0) {
 		return errors.New("gossip_key: encryption cannot be switched on or off while the server runs, restart it")
 	}
-	return nil
+	return o.JetStream.CheckReload(&other.JetStream)
 }

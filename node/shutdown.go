@@ -42,6 +42,7 @@ func (n *Node) closeAll() {
 		n.system.service.ShuttingDown()
 	}
 	n.mesh.Close(func() {
+		n.streams.awaitStop() // first, so that clients get the last acknowledgements
 		n.clients.Close()
 		n.system.stop()
 	})

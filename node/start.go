@@ -60,6 +60,7 @@ func (n *Node) serve(ctx context.Context) error {
 	n.system.start(ctx)
 	alarms, stopAlarms := context.WithCancel(context.WithoutCancel(ctx))
 	engine.Goroutines.Go(func() { engine.Alarms.Run(alarms) })
+	n.streams.run(ctx)
 	n.checkWarnings(time.Now())
 	engine.Goroutines.Go(func() { n.watchWarnings(ctx) })
 	engine.Goroutines.Go(func() {
@@ -75,6 +76,7 @@ func (n *Node) serve(ctx context.Context) error {
 			return err
 		}
 	}
+	n.streams.awaitStart()
 	return n.clients.Serve(ctx)
 }
 

@@ -23,12 +23,13 @@ const (
 	WarnOpenFiles            = "open_files"
 	WarnLogFile              = "log_file"
 	WarnStateDir             = "state_dir"
+	WarnStreams              = "streams"
 )
 
 // WarningKinds returns all kinds of warnings.
 func WarningKinds() []string {
 	return []string{
-		WarnClientCertificate, WarnRouteCertificate, WarnWebSocketCertificate, WarnOpenFiles, WarnLogFile, WarnStateDir,
+		WarnClientCertificate, WarnRouteCertificate, WarnWebSocketCertificate, WarnOpenFiles, WarnLogFile, WarnStateDir, WarnStreams,
 	}
 }
 

@@ -36,6 +36,8 @@ type ServerInfo struct {
 	TLSAvailable bool `json:"tls_available,omitempty"`
 	// MaxPayload is the largest message in bytes, headers included.
 	MaxPayload int `json:"max_payload"`
+	// JetStream means that the sender stores streams.
+	JetStream bool `json:"jetstream,omitempty"`
 	// IP is the URL under which a server can be reached, filled in by the server that gossips it.
 	IP string `json:"ip,omitempty"`
 	// ClientID is the number of the client's connection.
@@ -48,6 +50,8 @@ type ServerInfo struct {
 	Cluster string `json:"cluster,omitempty"`
 	// ClusterDynamic means that the cluster name is generated and may be replaced by a configured name.
 	ClusterDynamic bool `json:"cluster_dynamic,omitempty"`
+	// Domain is the JetStream domain of the sender.
+	Domain string `json:"domain,omitempty"`
 	// ConnectURLs are the host:port of the cluster's client listeners, the sender's own first.
 	ConnectURLs []string `json:"connect_urls,omitempty"`
 	// WSConnectURLs is like ConnectURLs for the WebSocket listeners.
@@ -62,6 +66,8 @@ type ServerInfo struct {
 	RemoteAccount string `json:"remote_account,omitempty"`
 	// AccountIsSystem means that RemoteAccount is the system account.
 	AccountIsSystem bool `json:"acc_is_sys,omitempty"`
+	// APILevel is the level of the JetStream API that the sender implements.
+	APILevel int `json:"api_lvl,omitempty"`
 
 	// Import and Export are the permissions of a route.
 	Import *SubjectPermission `json:"import,omitempty"`

@@ -54,7 +54,7 @@ func TestInfoBytes(t *testing.T) {
 }
 
 func TestParseInfo(t *testing.T) {
-	got, err := wire.ParseInfo([]byte(` {"SERVER_ID":"X","Port":1,"unknown":{"a":[1]},"jetstream":true,"connect_urls":null,"proto":null} `))
+	got, err := wire.ParseInfo([]byte(` {"SERVER_ID":"X","Port":1,"unknown":{"a":[1]},"xkey":"X","connect_urls":null,"proto":null} `))
 	if err != nil || !reflect.DeepEqual(*got, wire.ServerInfo{ID: "X", Port: 1}) {
 		t.Errorf("%+v, %v", got, err)
 	}

@@ -74,7 +74,7 @@ func (b *block) account(s *Settings, name string) node.AccountOptions {
 		l.noEffect("shoal has no leaf nodes", "max_leafnodes", "max_leafs")
 		l.done()
 	}
-	b.unsupported("JetStream", "jetstream")
+	b.accountStreams(&s.Node.JetStream, name)
 	if v := b.take("msg_trace", "trace_dest"); v != nil {
 		b.trace(&a, v)
 	}

@@ -178,6 +178,7 @@ var optionKeys = map[string][]string{
 	"pid":               {"pidfile"},
 	"http_port":         {"http_port", "http"},
 	"profile":           {"prof_port"},
+	"store_dir":         {"jetstream.store_dir"},
 	"state_dir":         {"cluster.gossip.state_dir"},
 	"ws_host":           {"websocket.host", "websocket.listen"},
 	"ws_port":           {"websocket.port", "websocket.listen"},

@@ -54,7 +54,7 @@ func Diff(old, new *Settings) []Change {
 
 // options returns all settings, named by their keys.
 func (s *Settings) options() []option {
-	o, c := &s.Node, &s.Node.Cluster
+	o, c, j := &s.Node, &s.Node.Cluster, &s.Node.JetStream
 	return slices.Concat(s.webSocketOptions(), []option{
 		{"host", o.Host, false},
 		{"port", o.Port, false},
@@ -99,6 +99,16 @@ func (s *Settings) options() []option {
 		{"authorization.timeout", o.AuthTimeout, false},
 		{"accounts", o.Accounts, true},
 		{"system_account", o.SystemAccount, false},
+		{"jetstream", onOff(j.Enabled), false},
+		{"jetstream.store_dir", j.StoreDir, false},
+		{"jetstream.domain", j.Domain, false},
+		{"jetstream.max_memory_store", j.MaxMemory, false},
+		{"jetstream.max_file_store", j.MaxStorage, false},
+		{"jetstream.request_queue_limit", j.MaxRequests, false},
+		{"jetstream.strict", !j.AllowUnknownFields, false},
+		{"jetstream.limits", j.Limits, true},
+		{"accounts (jetstream)", j.Accounts, true},
+		{"feature_flags.js_ack_fc_v2", j.AckV2, false},
 		{"tls", s.TLS, true},
 		{"allow_non_tls", s.AllowPlain, false},
 		{"cluster.host", c.Host, false},

@@ -34,6 +34,7 @@ func (l *loader) server(b *block) {
 	b.tls(s)
 	b.cluster(s)
 	b.webSocket(s)
+	b.jetStream(&o.JetStream)
 	b.accounts(s)
 	b.mappings(o)
 	b.systemAccount(o)
@@ -171,9 +172,7 @@ func (b *block) monitoring(s *Settings) {
 
 // unusedKeys consumes the keys that shoal does not support or does not need.
 func (b *block) unusedKeys() {
-	b.unsupported("JetStream", "jetstream")
-	b.unsupported("JetStream", "store_dir", "storedir")
-	b.unsupported("JetStream", "default_js_domain")
+	b.unsupported("leaf nodes", "default_js_domain")
 	b.unsupported("gateways", "gateway")
 	b.unsupported("leaf nodes", "leafnodes", "leaf")
 	b.unsupported("MQTT", "mqtt")
@@ -191,5 +190,4 @@ func (b *block) unusedKeys() {
 	b.noEffect("repeated errors are logged less and less often anyway", "connect_error_reports")
 	b.noEffect("repeated errors are logged less and less often anyway", "reconnect_error_reports")
 	b.noEffect("shoal has no block profiling", "prof_block_rate")
-	b.noEffect("shoal has no such flags", "feature_flags")
 }

@@ -165,8 +165,7 @@ func (f *fastBatches) add(b *fastBatch, r fastReply, p *streams.Pub) *api.Error 
 		if err := b.publisher.Add(b.stream.Stream, p); err != nil {
 			return err
 		}
-		b.publisher.Flush()
-		b.received = r.seq
+		b.received = r.seq // the intake flushes for all publishers
 	}
 	if r.op == fastCommit || r.op == fastEnd {
 		f.remove(b)

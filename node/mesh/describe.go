@@ -158,6 +158,8 @@ type Peer struct {
 	Draining bool
 	// ClientURLs and WebSocketURLs are the addresses of its ports for clients. They must not be modified.
 	ClientURLs, WebSocketURLs []string
+	// IsShoal is false for a nats-server. JetStream is true if the server was started with streams.
+	IsShoal, JetStream bool
 }
 
 // Peers describes the connected servers, the oldest connection first.
@@ -165,7 +167,7 @@ func (m *Mesh) Peers() []Peer {
 	var peers []Peer
 	for _, r := range m.routes.perPeer() {
 		p := r.peer()
-		peers = append(peers, Peer{p.ID, displayName(p), len(m.routes.to(p.ID)), r.isDraining(), p.ConnectURLs, p.WSConnectURLs})
+		peers = append(peers, Peer{p.ID, displayName(p), len(m.routes.to(p.ID)), r.isDraining(), p.ConnectURLs, p.WSConnectURLs, isShoal(p), p.JetStream})
 	}
 	return peers
 }

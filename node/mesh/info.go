@@ -40,6 +40,7 @@ func (m *Mesh) routeInfo(r *route) *wire.ServerInfo {
 		LNOCU:          true,
 		LN:             true,
 		LameDuck:       lameDuck,
+		JetStream:      m.options().JetStream,
 		Shoal: &wire.ShoalInfo{Proto: shoalProto, ClusterConfigured: fixed, Gossip: m.members.version(),
 			GossipEncrypted: m.members.encrypted,
 			Draining:        draining, Started: m.start.UnixMilli()},

@@ -19,6 +19,8 @@ type Options struct {
 	Version, ProtocolVersion string
 	// Settings should be equal on all servers; see [Drift]. The keys are the section and the name.
 	Settings map[string]map[string]string
+	// JetStream tells peers that the server was started with streams.
+	JetStream bool
 
 	// These mean the same as in node.Options, but have no defaults.
 	SystemAccount           string
