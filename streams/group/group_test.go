@@ -134,6 +134,33 @@ func TestLostEntriesFailTheGroupWithoutAPanic(t *testing.T) {
 	}
 }
 
+func TestReplay(t *testing.T) {
+	entry := func(index, term uint64) journal.Record {
+		return journal.Record{Kind: kindEntry, Index: index, Term: term}
+	}
+	snapshot := func(kind uint8) journal.Record { return snapshotRecord(0, kind, newSnapshot(3, 2, nil, nil)) }
+	j := openJournal(t, disktest.New(1).FS())
+	for _, c := range []struct {
+		name    string
+		records []journal.Record
+		last    uint64
+		err     error
+	}{
+		{"entries before their snapshot", []journal.Record{entry(4, 2), entry(5, 2), snapshot(kindCompact)}, 5, nil},
+		{"replaced entries", []journal.Record{snapshot(kindCompact), entry(4, 2), entry(5, 2), entry(4, 3)}, 4, nil},
+		{"replaced by a compacted entry", []journal.Record{entry(4, 1), entry(3, 2), snapshot(kindCompact)}, 3, nil},
+		{"snapshot from the leader", []journal.Record{entry(4, 1), snapshot(kindRestore)}, 3, nil},
+		{"gap", []journal.Record{snapshot(kindCompact), entry(5, 2)}, 3, disk.ErrDamaged},
+		{"no snapshot", nil, 0, disk.ErrDamaged},
+		{"unknown kind", []journal.Record{{Kind: 99}}, 0, disk.ErrVersion},
+	} {
+		s := storage{journal: j}
+		if err := s.replay(append(c.records, hardState{term: 3, commit: 3}.record(0, 3))); !errors.Is(err, c.err) || s.last() != c.last {
+			t.Errorf("%s: last index %d, error %v; want %d, %v", c.name, s.last(), err, c.last, c.err)
+		}
+	}
+}
+
 // FuzzOpen appends records to the log of a group. Each is a kind, an index, a term, a length and data.
 func FuzzOpen(f *testing.F) {
 	f.Add([]byte{kindEntry, 2, 1, 1, 'a', kindMembers, 3, 1, 4, 16, 3, 24, 2})

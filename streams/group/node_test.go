@@ -37,11 +37,12 @@ type node struct {
 	group   *Group // nil while the node is down
 	pending *Work  // sent, but not written
 	state   state
+	durable *storage // the log after the last write; nil if a crash has interrupted a later one
 }
 
 func (n *node) newDisk() {
 	n.stop()
-	n.disk, n.flipped = disktest.New(n.Uint64()), false
+	n.disk, n.flipped, n.durable = disktest.New(n.Uint64()), false, nil
 	n.disk.DropSyncs(n.droppedSync)
 	j, err := journal.Open(n.disk.FS(), journal.Options{SegmentSize: int64(3+n.IntN(6)) * disk.PageSize})
 	require(err == nil, "%v", err)
@@ -90,7 +91,35 @@ func (n *node) start() {
 	n.group, err = Open(n.journal, Options{Group: 1, Voters: n.founders, Join: len(n.ids) > 1, CacheSize: n.IntN(3) * 200})
 	if n.survives(err) {
 		n.restore(n.group.Snapshot())
+		n.checkRecovery()
+		n.checkMembers()
 	}
+}
+
+// checkRecovery compares a restarted replica with what it knew before. A difference does harm only in
+// rare histories, so waiting for that harm would miss it.
+func (n *node) checkRecovery() {
+	now := n.group.log
+	for key, candidate := range n.votes {
+		kept := now.hard.term > key[1] || now.hard.term == key[1] && now.hard.vote == candidate
+		require(key[0] != n.id || kept, "node %d has forgotten a vote", n.number)
+	}
+	if old := n.durable; old != nil {
+		same := slices.EqualFunc(old.slots, now.slots, func(a, b slot) bool { return a.term == b.term && a.size == b.size })
+		require(same && old.base() == now.base(), "node %d has recovered a different log", n.number)
+		for _, c := range old.changes {
+			require(c.index <= now.hard.commit, "node %d has forgotten a change of members", n.number)
+		}
+	}
+}
+
+// checkMembers checks that all replicas have the same members at the same index.
+func (n *node) checkMembers() {
+	s, hash := n.group.Status(), uint64(1)
+	for _, id := range slices.Concat(s.Voters, []uint64{0}, s.Learners) {
+		hash = hash*31 + id
+	}
+	require(setOnce(n.members, s.Applied, hash), "node %d has different members at %d", n.number, s.Applied)
 }
 
 func (n *node) restore(s Snapshot) {
@@ -128,7 +157,7 @@ func (n *node) work() {
 		}
 	}
 	w := *n.pending
-	if !n.survives(n.journal.Append(w.Write)) {
+	if n.durable = nil; !n.survives(n.journal.Append(w.Write)) {
 		return
 	}
 	n.send(w.After)
@@ -140,7 +169,10 @@ func (n *node) work() {
 		n.apply(e)
 	}
 	n.group.Written(w)
-	n.pending = nil
+	if n.pending = nil; n.group.Err() == nil {
+		n.durable = n.group.log
+		n.checkMembers()
+	}
 }
 
 func (n *node) apply(e Entry) {

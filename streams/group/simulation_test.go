@@ -19,11 +19,19 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "seed of the first simulated history")
 )
 
-// faultSeeds lists a history for each fault that the simulation has found. They always run.
-var faultSeeds = map[uint64]string{}
+// faultSeeds lists a history for each fault that the simulation has found. They always run. Planted
+// faults were put into the code on purpose. A change in the use of random numbers changes the histories.
+var faultSeeds = map[string]uint64{
+	"planted: a vote alone is not written":                 19,
+	"planted: the commit of new members is not written":    1,
+	"planted: a snapshot has the members of a later index": 1,
+	"planted: messages for a lost identity are accepted":   1,
+	"planted: a learner gets a snapshot that lacks it":     1,
+	"planted: a replaced entry is read from the journal":   361,
+}
 
 func TestSimulation(t *testing.T) {
-	seeds := slices.Sorted(maps.Keys(faultSeeds))
+	seeds := slices.Sorted(maps.Values(faultSeeds))
 	for i := range *histories {
 		seeds = append(seeds, *firstSeed+i)
 	}
@@ -100,6 +108,7 @@ type cluster struct {
 	log       []state              // the state after each acknowledged entry
 	leaders   map[uint64]uint64    // by term
 	votes     map[[2]uint64]uint64 // by voter and term
+	members   map[uint64]uint64    // a hash, by index
 }
 
 type packet struct {
@@ -118,7 +127,7 @@ func simulate(t *testing.T, seed uint64, cheat cheat, events map[string]int) (er
 	cryptotest.SetGlobalRandom(t, seed) // for election timeouts and journal IDs
 	c := &cluster{
 		Rand: rand.New(rand.NewPCG(seed, 2)), cheat: cheat, events: events,
-		leaders: map[uint64]uint64{}, votes: map[[2]uint64]uint64{},
+		leaders: map[uint64]uint64{}, votes: map[[2]uint64]uint64{}, members: map[uint64]uint64{},
 	}
 	for i := range size {
 		n := &node{cluster: c, number: i}

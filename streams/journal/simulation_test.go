@@ -20,11 +20,18 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "seed of the first simulated history")
 )
 
-// faultSeeds lists a history for each fault that the simulation has found. They always run.
-var faultSeeds = map[uint64]string{}
+// faultSeeds lists a history for each fault that the simulation has found. They always run. Planted
+// faults were put into the code on purpose. A change in the use of random numbers changes the histories.
+var faultSeeds = map[string]uint64{
+	"planted: the number of a torn write is used again": 9,
+	"planted: a write after a missing write is ignored": 24,
+	"planted: the last write in the head is ignored":    3,
+	"planted: a wrong checksum is taken for the end":    20,
+	"planted: an unfinished batch joins the next":       6,
+}
 
 func TestSimulation(t *testing.T) {
-	seeds := slices.Sorted(maps.Keys(faultSeeds))
+	seeds := slices.Sorted(maps.Values(faultSeeds))
 	for i := range *histories {
 		seeds = append(seeds, *firstSeed+i)
 	}
@@ -44,7 +51,7 @@ func TestSimulationFailsWithoutASync(t *testing.T) {
 		"writeHead Sync":     1,
 		"createFile Sync":    1,
 		"createFile SyncDir": 1,
-		"load Sync":          1,
+		"load Sync":          23,
 		"load SyncDir":       117,
 	} {
 		t.Run(site, func(t *testing.T) {
@@ -127,6 +134,8 @@ func (h *history) step() error {
 		h.disk.SetCapacity(h.disk.Used() + h.Int64N(8*pageSize))
 	case n < 78:
 		h.disk.SetCapacity(-1)
+	case n < 82:
+		h.tearWrites()
 	case n < 92:
 		h.disk.FailAfter(h.IntN(10))
 		h.faulty = true
@@ -174,6 +183,18 @@ func (h *history) append(reserve bool) error {
 		h.events["acknowledged"]++
 	}
 	return nil
+}
+
+// tearWrites cuts the power between write and sync several times, so that the remains of different
+// writes mix in one place.
+func (h *history) tearWrites() {
+	for range 4 {
+		h.journal.Reserve(6 * pageSize)
+		h.disk.FailAfter(1)
+		h.append(false)
+		h.disk.PowerCut()
+		h.restart()
+	}
 }
 
 func (h *history) store(batch []Record) {
