@@ -116,6 +116,9 @@ func (d *Dir) SyncDir() error { return d.dir.Sync() }
 func (d *Dir) Free() (int64, error) {
 	var s syscall.Statfs_t
 	err := control(d.dir, "statfs", func(fd int) error { return syscall.Fstatfs(fd, &s) })
+	if err == nil && s.Blocks == 0 { // The file system has no fixed size, like ramfs.
+		return 1 << 50, nil
+	}
 	return int64(s.Bavail) * int64(s.Bsize), err
 }
 
