@@ -139,3 +139,18 @@ func equal[T comparable](t testing.TB, got, want T) {
 		t.Fatalf("got %+v, want %+v", got, want)
 	}
 }
+
+// clone returns an unopened rig with a copy of the disk.
+func (r *rig) clone() *rig {
+	c := &rig{t: r.t, disk: disktest.New(1), options: r.options}
+	for _, name := range r.names() {
+		c.disk.Put(name, r.disk.Bytes(name))
+	}
+	return c
+}
+
+func (r *rig) names() []string {
+	names, err := r.disk.FS().List()
+	check(r.t, err)
+	return names
+}

@@ -12,6 +12,7 @@ import (
 const (
 	tickInterval       = 20 * time.Millisecond // least time between entries that only expire messages
 	frugalTickInterval = 5 * time.Second       // replaces tickInterval on a full disk
+	lastTickInterval   = 10 * time.Minute      // leaves the last pages of the journal to deletions
 	maxSleep           = time.Minute           // bounds the delay of a schedule after a clock jump
 	maxFirings         = 1024                  // in one round
 )
@@ -103,7 +104,9 @@ func (r *replica) untilTick() time.Duration {
 		return state.Never
 	}
 	if r.queue.frugal.Load() {
-		pause = frugalTickInterval
+		if pause = frugalTickInterval; r.store.space.least >= freeing {
+			pause = lastTickInterval
+		}
 	}
 	return max(time.Duration(due-r.clock.now), r.lastEntry.Add(pause).Sub(r.clock.at))
 }
@@ -146,6 +149,8 @@ func (r *replica) round() error {
 		}
 	}
 	if r.store != nil {
+		r.engine.meter.setBusy(r.clock.at)
+		defer r.engine.meter.setBusy(time.Time{})
 		if err := r.store.prepare(); err != nil {
 			return err
 		}

@@ -64,21 +64,22 @@ func (h *histogram) export(bounds []float64) Histogram {
 // meter measures the writes to the journal.
 type meter struct {
 	mu             sync.Mutex // guards the fields below
-	since          time.Time  // start of the write in progress
+	since          time.Time  // start of the round in progress
 	syncs, batches histogram
 }
 
-func (m *meter) beginSync() {
+// setBusy notes the start of a round, or its end if since is zero.
+func (m *meter) setBusy(since time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.since = time.Now()
+	m.since = since
 }
 
-func (m *meter) endSync(records int) {
+func (m *meter) addSync(took time.Duration, records int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.syncs.observe(syncBounds[:], time.Since(m.since).Seconds())
-	if m.since = (time.Time{}); records > 0 {
+	m.syncs.observe(syncBounds[:], took.Seconds())
+	if records > 0 {
 		m.batches.observe(batchBounds[:], float64(records))
 	}
 }

@@ -109,9 +109,9 @@ func (s *store) work(records int) error {
 	r := s.replica
 	for w, ok := s.group.Next(); ok; w, ok = s.group.Next() {
 		if len(w.Write) > 0 {
-			r.engine.meter.beginSync()
+			start := time.Now()
 			err := s.journal.Append(w.Write)
-			if r.engine.meter.endSync(records); err != nil {
+			if r.engine.meter.addSync(time.Since(start), records); err != nil {
 				return err
 			}
 		}

@@ -71,8 +71,8 @@ func dataSize(rows []row) uint32 {
 	return r.off + r.size
 }
 
-func (c *chunk) hasRoom() bool {
-	return c.file == nil && c.n < maxChunkRows && dataSize(c.rows) < maxChunkData
+func (s *State) hasRoom(c *chunk) bool {
+	return c.file == nil && c.n < s.chunkRows && dataSize(c.rows) < maxChunkData
 }
 
 func (c *chunk) add(r row, data []byte) {

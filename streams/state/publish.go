@@ -251,7 +251,7 @@ func (st *Stream) tail() *chunk {
 	size := 4
 	if n := len(st.chunks); n > 0 {
 		c := st.chunks[n-1]
-		if c.hasRoom() {
+		if st.state.hasRoom(c) {
 			return c
 		}
 		if c.file == nil {

@@ -98,7 +98,7 @@ func (st *Stream) seal(seal *Seal, file *File, moving map[*File]bool) {
 		case !moving[c.file]:
 			flush()
 			st.chunks = append(st.chunks, c)
-		case c.file == nil && c.live == c.n && (packed == nil || !c.hasRoom()):
+		case c.file == nil && c.live == c.n && (packed == nil || !st.state.hasRoom(c)):
 			flush()
 			packed = c
 			flush()
@@ -117,7 +117,7 @@ func (st *Stream) seal(seal *Seal, file *File, moving map[*File]bool) {
 					packed.add(rows[i], nil)
 					from = append(from, ref{&rows[i], c, i}.place())
 				}
-				if !packed.hasRoom() {
+				if !st.state.hasRoom(packed) {
 					flush()
 				}
 			}

@@ -28,6 +28,7 @@ type State struct {
 
 	// The remaining fields are derived or local. They are not in a checkpoint.
 	archive        Archive
+	chunkRows      int // lowered by tests
 	cache          tableCache
 	expiries       timers // by stream ID
 	firings        timers // by stream ID
@@ -93,7 +94,7 @@ func emptied[T any](s []T) []T {
 // New returns an empty state. With a nil archive it keeps all messages in memory and cannot be sealed.
 func New(archive Archive) *State {
 	s := &State{archive: archive, streams: map[uint64]*Stream{}, files: map[uint64]*File{}, accounts: map[string]*Usage{}}
-	s.cache.limit = maxCachedRows
+	s.chunkRows, s.cache.limit = maxChunkRows, maxCachedRows
 	s.total = s.account("")
 	return s
 }
