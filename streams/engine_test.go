@@ -204,3 +204,13 @@ func TestCompaction(t *testing.T) {
 		equal(t, r.Stats().Files, 1)
 	})
 }
+
+func TestOpenFilesAreLimited(t *testing.T) {
+	simulate(t, Options{SealSize: 4096}, func(t *testing.T, r *rig) {
+		s := r.create(api.StreamConfig{Name: "S"})
+		r.fill(s, maxOpenFiles)
+		r.verify("S", maxOpenFiles)
+		equal(t, r.Stats().Files > maxOpenFiles, true)
+		equal(t, len(s.replica.store.archive.open), maxOpenFiles)
+	})
+}
