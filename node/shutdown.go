@@ -24,7 +24,9 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	case <-ctx.Done():
 		n.clients.Cut()
 		n.mesh.Cut()
-		<-n.state.done
+		if n.streams.stopsInTime() {
+			<-n.state.done
+		}
 		return ctx.Err()
 	}
 }

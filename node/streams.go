@@ -16,6 +16,8 @@ import (
 const (
 	// streamsStartTimeout limits how long Start waits for the streams. Core messages need not wait for a slow disk.
 	streamsStartTimeout = 5 * time.Second
+	// streamsStopTimeout limits how long Shutdown waits for the store after its context has ended.
+	streamsStopTimeout = 2 * time.Second
 	// claimInterval is the time between requests to a peer that may still serve streams.
 	claimInterval = 100 * time.Millisecond
 	claimRequest  = "streams_claim"
@@ -89,6 +91,21 @@ func (h *streamHost) awaitStart() {
 func (h *streamHost) awaitStop() {
 	if h != nil {
 		<-h.stopped
+	}
+}
+
+// stopsInTime waits a moment for the store to close. A disk that hangs must not keep the process from ending: all
+// acknowledged messages are synced already.
+func (h *streamHost) stopsInTime() bool {
+	if h == nil {
+		return true
+	}
+	select {
+	case <-h.stopped:
+		return true
+	case <-time.After(streamsStopTimeout):
+		h.log.Warn("The store is still open, because the disk does not respond")
+		return false
 	}
 }
 

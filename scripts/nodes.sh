@@ -135,6 +135,7 @@ start() {
 	elif [[ -n $routes ]]; then
 		flags=(--routes "$routes")
 	fi
+	if [[ -d $dir/store ]]; then flags+=(--store_dir "$dir/store"); fi
 	if [[ -f $state/flags ]]; then while IFS= read -r flag; do extra+=("$flag"); done <"$state/flags"; fi
 	rm -f "$dir"/*.ports # a killed node leaves a stale ports file
 	configure "$dir" "$(address_of "$dir" cluster):$cluster"

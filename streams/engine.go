@@ -49,15 +49,21 @@ type Options struct {
 	// 128 MiB.
 	MaxQueued int
 
-	// OnRepublish receives each message stored in a stream that has a republish setting, with the previous
-	// sequence of its subject.
-	OnRepublish func(s *Stream, m Msg, prevSeq uint64)
+	// OnRepublish receives the messages of one write whose streams have a republish setting, before their results.
+	OnRepublish func([]Republished)
 	// OnBatchAbandoned reports an atomic batch that was dropped before its commit.
 	OnBatchAbandoned func(s *Stream, id, reason string)
 	// OnFull reports that the disk has become too full for publishes.
 	OnFull func()
 	// OnFailure reports, once, the error that has stopped the engine. It must not wait for Close.
 	OnFailure func(error)
+}
+
+// Republished is a stored message with the previous sequence of its subject.
+type Republished struct {
+	Stream *Stream
+	Msg    Msg
+	Prev   uint64
 }
 
 // Result is the outcome of a proposal. With the error code 10008, it is unknown whether it took effect.

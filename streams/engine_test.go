@@ -86,7 +86,11 @@ func TestBurstSharesOneSync(t *testing.T) {
 
 func TestTransformAndRepublish(t *testing.T) {
 	var got []string
-	republish := func(_ *Stream, m Msg, prev uint64) { got = append(got, fmt.Sprint(m.Subject, " ", m.Seq, prev)) }
+	republish := func(list []Republished) {
+		for _, r := range list {
+			got = append(got, fmt.Sprint(r.Msg.Subject, " ", r.Msg.Seq, r.Prev))
+		}
+	}
 	simulate(t, Options{OnRepublish: republish}, func(t *testing.T, r *rig) {
 		s := r.create(api.StreamConfig{Name: "S", Republish: &api.Republish{}, SubjectTransform: &api.SubjectTransform{Dest: "in.>"}})
 		r.publish(s, "a", "1")

@@ -185,14 +185,16 @@ func (r *replica) apply(index uint64, entry []byte) error {
 	}
 	r.register(out.Changed, out.Accounts)
 	if len(r.inflight) > 0 {
-		r.report(out.Results, nil)
-		if republish := r.engine.opts.OnRepublish; republish != nil {
+		if republish := r.engine.opts.OnRepublish; republish != nil && len(out.Republished) > 0 {
+			list := make([]Republished, 0, len(out.Republished))
 			for _, m := range out.Republished {
 				if s := r.streams[m.Stream.ID]; s != nil {
-					republish(s, m.Msg, m.Prev)
+					list = append(list, Republished{s, m.Msg, m.Prev})
 				}
 			}
+			republish(list)
 		}
+		r.report(out.Results, nil)
 	}
 	for _, w := range out.Woken {
 		w.Wake()

@@ -41,7 +41,7 @@ func TestDiff(t *testing.T) {
 // TestDiffCoversAllFields checks that Diff detects a change of every setting.
 func TestDiffCoversAllFields(t *testing.T) {
 	// These fields are derived from other options, or are not options.
-	derived := []string{"Digest", "keys", "Authenticator", "Logger", "Leave", "KeepGossipKeys", "Optional", "OpenFiles"}
+	derived := []string{"Digest", "keys", "Authenticator", "Logger", "Leave", "KeepGossipKeys", "Optional", "OpenFiles", "FS"}
 	withWebSocket := func() *Settings {
 		s := Default()
 		s.Node.WebSocket = &node.WebSocketOptions{}
@@ -79,7 +79,8 @@ func TestDiffCoversAllFields(t *testing.T) {
 				v.Index(0).SetBytes([]byte("x"))
 			}
 		case reflect.Map:
-			v.Set(reflect.ValueOf(map[string]string{"x": "y"}))
+			v.Set(reflect.MakeMap(v.Type()))
+			v.SetMapIndex(reflect.ValueOf("x"), reflect.Zero(v.Type().Elem()))
 		case reflect.Pointer:
 			v.Set(reflect.New(v.Type().Elem()))
 		default:

@@ -17,8 +17,10 @@ type account struct {
 	service       *Service
 	name          string
 	currentLimits atomic.Pointer[api.AccountLimits]
+	imports       atomic.Pointer[[]string] // patterns of the services that the account imports
 
 	intake    intake
+	subjects  subjectLock
 	lanes     lanes
 	out       *pubsub.Local // sends responses and advisories
 	acks      *pubsub.Local // sends for the engine's goroutines, which must not wait behind a large response
@@ -31,9 +33,10 @@ type account struct {
 	streams map[string]*stream
 }
 
-func (s *Service) startAccount(name string, limits api.AccountLimits) (err error) {
+func (s *Service) startAccount(o *pubsub.AccountOptions, limits api.AccountLimits) (err error) {
+	name := o.Name
 	a := &account{service: s, name: name, streams: make(map[string]*stream)}
-	a.currentLimits.Store(&limits)
+	a.configure(o, limits)
 	a.lanes.account, a.fast.account = a, a
 	a.publisher = s.engine.NewPublisher(a.acknowledge)
 	defer func() {
@@ -88,6 +91,14 @@ func (a *account) close() {
 }
 
 func (a *account) limits() api.AccountLimits { return *a.currentLimits.Load() }
+
+// isImported reports whether a request also goes to another account, which may have a responder for it.
+func (a *account) isImported(subject string) bool { return api.Overlap(*a.imports.Load(), subject) }
+
+func (a *account) configure(o *pubsub.AccountOptions, limits api.AccountLimits) {
+	a.currentLimits.Store(&limits)
+	a.imports.Store(new(importedServices(o)))
+}
 
 func (a *account) configLimits() api.Limits {
 	return api.Limits{Server: a.service.options().Limits, Account: a.limits()}

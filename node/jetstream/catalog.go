@@ -9,11 +9,12 @@ import (
 	"shoal/streams/api"
 )
 
-// catalog serializes the changes that must agree with all other streams.
-type catalog struct {
-	// mu is held from the check of a configuration until the engine has it, and while a stream gives up subjects.
-	mu sync.Mutex
-}
+// Two locks are held, in this order, from the check of a configuration until the engine has it. They are separate
+// because comparing many subjects takes long, and must not delay other accounts.
+type (
+	subjectLock struct{ sync.Mutex } // guards the names and subjects of an account's streams
+	spaceLock   struct{ sync.Mutex } // guards the reservations of all accounts
+)
 
 // prepareStream sets the defaults of a configuration and validates it.
 func (a *account) prepareStream(config *api.StreamConfig, pedantic bool) *api.Error {
@@ -32,15 +33,18 @@ func (a *account) prepareStream(config *api.StreamConfig, pedantic bool) *api.Er
 // until start.
 func (a *account) addStream(config *api.StreamConfig, created time.Time) (*stream, *api.Error) {
 	s := a.service
-	s.catalog.mu.Lock()
-	defer s.catalog.mu.Unlock()
+	a.subjects.Lock()
+	defer a.subjects.Unlock()
+	overlap := a.checkSubjects(config)
+	s.space.Lock()
+	defer s.space.Unlock()
 	if s.engine.Stream(a.name, config.Name) != nil {
 		return nil, api.CodeStreamNameInUse.Err()
 	}
 	if limit := a.limits().MaxStreams; limit > 0 && s.engine.Usage(a.name).Streams >= limit {
 		return nil, api.CodeMaxStreams.Err()
 	}
-	if err := cmp.Or(a.checkSpace(config.Storage, max(config.MaxBytes, 1)), a.checkSubjects(config)); err != nil {
+	if err := cmp.Or(a.checkSpace(config.Storage, max(config.MaxBytes, 1)), overlap); err != nil {
 		return nil, err
 	}
 	result := streams.Wait(func(done func(streams.Result)) { s.engine.CreateStream(a.name, config, created, done) })
@@ -53,9 +57,12 @@ func (a *account) addStream(config *api.StreamConfig, created time.Time) (*strea
 // storeConfig replaces the configuration of a stream, and its subscriptions.
 func (st *stream) storeConfig(config *api.StreamConfig) *api.Error {
 	a := st.account
-	a.service.catalog.mu.Lock()
-	defer a.service.catalog.mu.Unlock()
-	if err := cmp.Or(a.checkSpace(config.Storage, config.MaxBytes-max(st.Config().MaxBytes, 0)), a.checkSubjects(config)); err != nil {
+	a.subjects.Lock()
+	defer a.subjects.Unlock()
+	overlap := a.checkSubjects(config)
+	a.service.space.Lock()
+	defer a.service.space.Unlock()
+	if err := cmp.Or(a.checkSpace(config.Storage, config.MaxBytes-max(st.Config().MaxBytes, 0)), overlap); err != nil {
 		return err
 	}
 	if result := streams.Wait(func(done func(streams.Result)) { st.Update(config, done) }); result.Err != nil {

@@ -56,7 +56,9 @@ func (a *account) directStream(name string) *stream {
 func (r *request) directGet(out *outbox) {
 	g := directGet{stream: r.account.directStream(r.args[0]), reply: r.reply, out: out}
 	if g.stream == nil {
-		out.add(noResponders(r.subject, r.reply))
+		if !r.account.isImported(r.subject) {
+			out.add(noResponders(r.subject, r.reply))
+		}
 		return
 	}
 	err := g.parse(r)

@@ -261,10 +261,16 @@ func (b *fastBatch) stored(results []streams.Result) {
 		if result.Staged { // the message also has the headers of an atomic batch, and is not stored
 			result.Err = api.CodeFastBatchPattern.Err()
 		}
+		if result.Err != nil && r.seq == 1 && (r.op == fastCommit || b.origin != "") { // the batch ends empty
+			b.stream.account.fast.expire(b, 0)
+			b.ended = true
+			b.send(string(result.Reply), appendPubAck(nil, "", result))
+			return
+		}
 		if result.Err != nil {
 			text, _ := json.Marshal(result.Err) // strings and numbers cannot fail
 			b.send(string(result.Reply), fmt.Appendf(nil, `{"type":"err","seq":%d,"error":%s}`, r.seq, text))
-			if b.origin != "" {
+			if b.origin != "" || r.op == fastCommit {
 				b.stream.account.fast.expire(b, 0)
 				b.end(string(result.Reply))
 				return

@@ -13,6 +13,7 @@ import (
 	"shoal/streams"
 	"shoal/streams/api"
 	"shoal/streams/disk"
+	"shoal/subjects"
 )
 
 // Defaults of [Options].
@@ -141,7 +142,7 @@ func (o *Options) WithDomain(accounts []pubsub.AccountOptions) []pubsub.AccountO
 		a := &accounts[i]
 		for _, to := range []string{apiPrefix + ">", "$KV.>", "$OBJ.>"} {
 			from := "$JS." + o.Domain + ".API." + strings.TrimPrefix(to, apiPrefix)
-			if !importsService(a, from) && !slices.ContainsFunc(a.Mappings, func(m pubsub.Mapping) bool { return m.Subject == from }) {
+			if !api.Overlap(importedServices(a), from) && !slices.ContainsFunc(a.Mappings, func(m pubsub.Mapping) bool { return m.Subject == from }) {
 				a.Mappings = append(slices.Clip(a.Mappings), pubsub.Mapping{Subject: from, Destinations: []pubsub.MappedTo{{Subject: to, Weight: 100}}})
 			}
 		}
@@ -162,9 +163,14 @@ func hasAccount(accounts []pubsub.AccountOptions, name string) bool {
 	return slices.ContainsFunc(accounts, func(a pubsub.AccountOptions) bool { return a.Name == name })
 }
 
-// importsService reports whether the account sends some requests that match pattern to another account.
-func importsService(a *pubsub.AccountOptions, pattern string) bool {
-	return slices.ContainsFunc(a.Imports, func(im pubsub.Import) bool {
-		return im.Service && api.Overlap([]string{pattern}, cmp.Or(im.To, im.Subject))
-	})
+// importedServices returns the patterns of the requests that an account sends to other accounts.
+func importedServices(a *pubsub.AccountOptions) (patterns []string) {
+	for _, im := range a.Imports {
+		if t, err := subjects.NewTransform(im.Subject, cmp.Or(im.To, im.Subject)); im.Service && err == nil {
+			patterns = append(patterns, t.Pattern())
+		} else if im.Service {
+			patterns = append(patterns, cmp.Or(im.To, im.Subject))
+		}
+	}
+	return patterns
 }

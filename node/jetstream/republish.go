@@ -15,16 +15,28 @@ type republishing struct {
 	transform *subjects.Transform
 }
 
-// republish publishes a stored message again. prev is the sequence of the previous message on its subject. It runs
-// in a goroutine of the engine.
-func (s *Service) republish(stored *streams.Stream, m streams.Msg, prev uint64) {
-	a, config := s.account(stored.Account()), stored.Config().Republish
-	if a == nil || config == nil {
-		return
+// republish publishes the messages of one write again. It runs in a goroutine of the engine.
+func (s *Service) republish(list []streams.Republished) {
+	batches := make(map[*account][]pubsub.Message)
+	for i := range list {
+		stored := list[i].Stream
+		a := s.account(stored.Account())
+		if a == nil {
+			continue
+		}
+		if st := a.stream(stored.Name()); st != nil { // nil during a restore
+			batches[a] = st.appendRepublished(batches[a], &list[i].Msg, list[i].Prev)
+		}
 	}
-	st := a.stream(stored.Name())
-	if st == nil {
-		return // it is being restored
+	for a, batch := range batches {
+		s.send(a.acks, batch...)
+	}
+}
+
+func (st *stream) appendRepublished(batch []pubsub.Message, m *streams.Msg, prev uint64) []pubsub.Message {
+	config := st.Config().Republish
+	if config == nil {
+		return batch
 	}
 	r := st.republishing.Load()
 	if r == nil || r.config != config {
@@ -33,16 +45,16 @@ func (s *Service) republish(stored *streams.Stream, m streams.Msg, prev uint64) 
 		st.republishing.Store(r)
 	}
 	if r.transform == nil {
-		return
+		return batch
 	}
 	subject, ok := r.transform.Apply(m.Subject)
 	// Validation cannot see a cycle through a computed token.
 	if !ok || slices.ContainsFunc(st.Config().Subjects, func(own string) bool { return subjects.Match(own, subject) }) {
-		return
+		return batch
 	}
-	out := pubsub.Message{Subject: subject, Header: appendNumberHeader(originHeader(st.Name(), &m), headerLastSeq, prev), Payload: m.Payload}
+	out := pubsub.Message{Subject: subject, Header: appendNumberHeader(originHeader(st.Name(), m), headerLastSeq, prev), Payload: m.Payload}
 	if config.HeadersOnly {
 		out.Header, out.Payload = appendNumberHeader(out.Header, headerMsgSize, uint64(len(m.Payload))), nil
 	}
-	s.send(a.acks, out)
+	return append(batch, out)
 }

@@ -60,7 +60,7 @@ type Service struct {
 	accounts atomic.Pointer[map[string]*account]
 	refusers map[string]*pubsub.Local // for the accounts without streams
 
-	catalog        catalog
+	space          spaceLock
 	requests       requestCounts
 	fastBatches    atomic.Int64 // open in all accounts
 	overloadLogged atomic.Int64 // number of the last interval with a log line
@@ -194,14 +194,19 @@ func (s *Service) configure() {
 	refused := map[string]bool{system: true}
 	for _, a := range withGlobal(all) {
 		_, ok := enabled[a.Name]
-		refused[a.Name] = !ok && !importsService(&a, apiPrefix+">")
+		refused[a.Name] = !ok && !api.Overlap(importedServices(&a), apiPrefix+">")
 	}
 	s.refuseIn(refused, system)
-	for name, limits := range enabled {
+	for _, configured := range withGlobal(all) {
+		name := configured.Name
+		limits, ok := enabled[name]
+		if !ok {
+			continue
+		}
 		s.engine.SetLimits(name, limits.MaxMemory, limits.MaxStorage)
 		if a := s.account(name); a != nil {
-			a.currentLimits.Store(&limits)
-		} else if err := s.startAccount(name, limits); err != nil {
+			a.configure(&configured, limits)
+		} else if err := s.startAccount(&configured, limits); err != nil {
 			s.log.Error("Cannot serve the streams of an account", "account", name, "error", err)
 		}
 	}

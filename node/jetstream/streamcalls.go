@@ -58,6 +58,7 @@ func createStream(r *request) (any, *api.Error) {
 			return nil, err
 		}
 		st.start()
+		st.warnOfCompression()
 	}
 	info := st.info()
 	info.Domain, info.Cluster = "", nil
@@ -65,6 +66,13 @@ func createStream(r *request) (any, *api.Error) {
 		*api.StreamInfo
 		DidCreate bool `json:"did_create"`
 	}{info, true}, nil
+}
+
+// warnOfCompression logs that a setting has no effect. Clients cannot observe compression, so it is not refused.
+func (st *stream) warnOfCompression() {
+	if st.Config().Compression != api.CompressionNone {
+		st.account.service.log.Warn("A stream asks for compression, but shoal stores it uncompressed", "account", st.account.name, "stream", st.Name())
+	}
 }
 
 func updateStream(r *request) (any, *api.Error) {
@@ -79,6 +87,7 @@ func updateStream(r *request) (any, *api.Error) {
 	if err := st.update(config); err != nil {
 		return nil, err
 	}
+	st.warnOfCompression()
 	info := st.info()
 	info.Cluster = nil
 	return info, nil
