@@ -25,7 +25,7 @@ func (p *Publisher) Add(s *Stream, m *Pub) *api.Error {
 		w.publisher = p
 	}
 	// The transform runs before the log because its result may be random.
-	if t := s.settings.Load().transform; t != nil && m.Seq == 0 {
+	if t := s.settings.Load().transform; t != nil && (m.Seq == 0 || s.Config().Mirror != nil) {
 		if subject, ok := t.Apply(string(m.Subject)); ok {
 			mapped := *m
 			mapped.Subject, m = []byte(subject), &mapped

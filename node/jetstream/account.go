@@ -74,7 +74,7 @@ func (a *account) stop() {
 	a.lanes.wait()
 	a.fast.stop()
 	for _, st := range a.streamList() {
-		st.stopSources()
+		st.stopSources(false)
 	}
 	for _, st := range a.streamList() {
 		st.stopConsumers(false)
@@ -118,6 +118,18 @@ func (a *account) streamList() []*stream {
 	list := make([]*stream, 0, len(a.streams))
 	for _, name := range slices.Sorted(maps.Keys(a.streams)) {
 		list = append(list, a.streams[name])
+	}
+	return list
+}
+
+// copyingStreams returns the streams that have a mirror or sources.
+func (a *account) copyingStreams() (list []*stream) {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	for _, st := range a.streams {
+		if len(st.sources.list()) > 0 {
+			list = append(list, st)
+		}
 	}
 	return list
 }

@@ -26,6 +26,7 @@ type request struct {
 	subject, reply string
 	args           []string // the tokens after the name of the call
 	header, body   []byte
+	responseHeader []byte
 }
 
 // takeRequest copies a request into its lane. It runs in the intake.
@@ -86,7 +87,7 @@ func (r *request) respond(result any, err *api.Error) {
 		r.count(err != nil)
 	}
 	if r.reply != "" {
-		a.service.send(a.out, pubsub.Message{Subject: r.reply, Payload: response})
+		a.service.send(a.out, pubsub.Message{Subject: r.reply, Header: r.responseHeader, Payload: response})
 	}
 	if audited {
 		r.audit(response)
@@ -119,7 +120,7 @@ func (r *request) stream() (*stream, *api.Error) {
 		return nil, api.CodeStreamNotFound.Err()
 	}
 	st.settle()
-	return st, nil
+	return st, r.checkIdentity(st)
 }
 
 // page returns at most limit elements of list, from offset on.

@@ -1,10 +1,115 @@
 package jetstream
 
-import "shoal/streams/api"
+import (
+	"reflect"
+	"slices"
+	"sync/atomic"
 
-type streamSources struct{}
+	"shoal/node/jetstream/mirror"
+	"shoal/streams/api"
+)
 
-func (st *stream) startSources()                                                    {}
-func (st *stream) stopSources()                                                     {}
-func (st *stream) updateSources(old *api.StreamConfig)                              {}
-func (st *stream) sourceInfos() (mirror *api.SourceInfo, sources []*api.SourceInfo) { return nil, nil }
+// streamSources holds a follower for the mirror or for each source. A change replaces the list.
+type streamSources struct {
+	followers atomic.Pointer[[]*mirror.Follower]
+}
+
+func (s *streamSources) list() []*mirror.Follower {
+	if list := s.followers.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// startSources starts the followers that the configuration names and that are not running.
+func (st *stream) startSources() {
+	a, config, running := st.account, st.Config(), st.sources.list()
+	s := a.service
+	host := mirror.Host{Broker: s.broker, Engine: s.engine, Client: a.out, Domain: s.options().Domain, Log: s.log}
+	var list []*mirror.Follower
+	for _, source := range activeOrigins(config) {
+		if i := slices.IndexFunc(running, func(f *mirror.Follower) bool { return reflect.DeepEqual(f.Source(), source) }); i >= 0 {
+			list = append(list, running[i])
+		} else {
+			list = append(list, mirror.Start(host, st.Stream, source))
+		}
+	}
+	st.sources.followers.Store(&list)
+}
+
+func activeOrigins(config *api.StreamConfig) []*api.Source {
+	if config.Sealed {
+		return nil
+	}
+	return config.Origins()
+}
+
+// updateSources applies a new configuration. The stream keeps its position in a removed source, so adding the
+// source again repeats no message.
+func (st *stream) updateSources(old *api.StreamConfig) {
+	wanted := make(map[string]*api.Source)
+	if config := st.Config(); (old.Mirror == nil) == (config.Mirror == nil) {
+		for _, source := range activeOrigins(config) {
+			wanted[mirror.Key(source)] = source
+		}
+	}
+	var kept []*mirror.Follower
+	for _, f := range st.sources.list() {
+		switch source := wanted[mirror.Key(f.Source())]; {
+		case source == nil:
+			f.Remove()
+		case reflect.DeepEqual(source, f.Source()):
+			kept = append(kept, f)
+		default:
+			f.Stop()
+		}
+	}
+	st.sources.followers.Store(&kept)
+	st.startSources()
+}
+
+func (st *stream) stopSources(deleted bool) {
+	for _, f := range st.sources.list() {
+		if f.Stop(); deleted {
+			f.Remove()
+		}
+	}
+}
+
+// reconnectFollowers tells the streams that copy from st that it was created or deleted. They would otherwise
+// find out only after a timeout.
+func (st *stream) reconnectFollowers() {
+	for _, other := range st.account.copyingStreams() {
+		for _, f := range other.sources.list() {
+			if source := f.Source(); source.Name == st.Name() && source.External == nil {
+				f.Reconnect()
+			}
+		}
+	}
+}
+
+func (st *stream) sourceInfos() (_ *api.SourceInfo, sources []*api.SourceInfo) {
+	for _, f := range st.sources.list() {
+		sources = append(sources, f.Info())
+	}
+	if st.Config().Mirror != nil && len(sources) > 0 {
+		return sources[0], nil
+	}
+	return nil, sources
+}
+
+// checkIdentity refuses a consumer for a source whose position refers to an earlier stream with the same name.
+// It adds the stream's identity to the response if the request has that header, even an empty one.
+func (r *request) checkIdentity(st *stream) *api.Error {
+	for name, expected := range api.Headers(r.header) {
+		if string(name) != mirror.HeaderIdentity {
+			continue
+		}
+		identity := mirror.Identity(st.Stream)
+		if len(expected) > 0 && string(expected) != identity {
+			return api.CodeStreamIdentityMismatch.Err(identity)
+		}
+		r.responseHeader = api.AppendHeader(nil, name, identity)
+	}
+	return nil
+}

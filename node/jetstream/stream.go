@@ -28,6 +28,7 @@ type stream struct {
 // start makes a new stream available to clients.
 func (st *stream) start() {
 	st.serve()
+	st.reconnectFollowers()
 	st.startSources()
 	st.adviseAction("CREATED", "create")
 }
@@ -87,7 +88,8 @@ func (st *stream) remove() *api.Error {
 	}
 	if st.account.stream(st.Name()) == st {
 		st.account.setStream(st.Name(), nil)
-		st.stopSources()
+		st.stopSources(true)
+		st.reconnectFollowers()
 		st.stopConsumers(true)
 		st.adviseAction("DELETED", "delete")
 	}

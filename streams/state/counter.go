@@ -62,7 +62,7 @@ func (st *Stream) increment(m *message, h *headers, view *batchView) *api.Error 
 	}
 	value, ok := parseCounter(prev.Payload)
 	sources := api.Header(prev.Header, api.HeaderCounterSources)
-	if fields := strings.Fields(string(h.source)); ok && len(fields) > 0 {
+	if fields := strings.Split(string(h.source), " "); ok && h.source != nil {
 		subject := string(m.subject)
 		if len(fields) > 4 {
 			subject = fields[4]
