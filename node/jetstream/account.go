@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"shoal/node/jetstream/consumer"
 	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
@@ -53,15 +54,14 @@ func (s *Service) startAccount(o *pubsub.AccountOptions, limits api.AccountLimit
 	if err := a.intake.open(a); err != nil {
 		return err
 	}
-	if err := a.startConsumers(); err != nil {
-		a.intake.close()
-		return err
-	}
+	a.consumers.Account = s.consumers.NewAccount(name, consumerHost{a})
 	s.setAccount(name, a)
 	for _, stored := range s.engine.Streams(name) {
 		(&stream{Stream: stored, account: a}).serve()
 	}
-	a.intake.subscribe(apiPrefix+">", nil)
+	for _, prefix := range []string{consumer.AckPrefix, consumer.FlowPrefix, apiPrefix} {
+		a.intake.subscribe(prefix+">", nil)
+	}
 	for _, st := range a.streamList() {
 		st.startSources() // they make requests
 	}
@@ -79,7 +79,6 @@ func (a *account) stop() {
 	for _, st := range a.streamList() {
 		st.stopConsumers(false)
 	}
-	a.stopConsumers()
 }
 
 func (a *account) close() {

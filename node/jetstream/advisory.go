@@ -16,7 +16,12 @@ func (a *account) advise(subject, kind string, fields any) {
 }
 
 func (s *Service) advise(l *pubsub.Local, subject, kind string, fields any) {
-	if subject = advisoryPrefix + subject; !l.HasInterest(subject) {
+	s.publishEvent(l, advisoryPrefix+subject, "advisory.v1."+kind, fields)
+}
+
+// publishEvent publishes an advisory or a metric if it has a subscriber.
+func (s *Service) publishEvent(l *pubsub.Local, subject, kind string, fields any) {
+	if !l.HasInterest(subject) {
 		return
 	}
 	head := struct {
@@ -24,7 +29,7 @@ func (s *Service) advise(l *pubsub.Local, subject, kind string, fields any) {
 		ID     string    `json:"id"`
 		Time   time.Time `json:"timestamp"`
 		Domain string    `json:"domain,omitempty"`
-	}{"io.nats.jetstream.advisory.v1." + kind, rand.Text()[:22], time.Now().UTC(), s.options().Domain}
+	}{"io.nats.jetstream." + kind, rand.Text()[:22], time.Now().UTC(), s.options().Domain}
 	if payload, err := mergeJSON(head, fields); err == nil {
 		s.send(l, pubsub.Message{Subject: subject, Payload: payload})
 	}

@@ -32,6 +32,16 @@ var calls = []call{
 	{name: "STREAM.MSG.GET", minArgs: 1, maxArgs: 1, response: "stream_msg_get", noAudit: true, handle: getMessage},
 	{name: "STREAM.MSG.DELETE", minArgs: 1, maxArgs: 1, response: "stream_msg_delete", handle: deleteMessage},
 
+	{name: "CONSUMER.CREATE", minArgs: 1, maxArgs: -1, response: "consumer_create", handle: createConsumer},
+	{name: durableCreate, minArgs: 2, maxArgs: 2, response: "consumer_create", handle: createConsumer},
+	{name: "CONSUMER.INFO", minArgs: 2, maxArgs: 2, response: "consumer_info", handle: consumerInfo},
+	{name: "CONSUMER.DELETE", minArgs: 2, maxArgs: 2, response: "consumer_delete", handle: deleteConsumer},
+	{name: "CONSUMER.NAMES", minArgs: 1, maxArgs: 1, response: "consumer_names", zero: consumerPage{Consumers: []any{}}, handle: consumerNames},
+	{name: "CONSUMER.LIST", minArgs: 1, maxArgs: 1, response: "consumer_list", zero: consumerPage{Consumers: []any{}}, handle: listConsumers},
+	{name: "CONSUMER.PAUSE", minArgs: 2, maxArgs: 2, response: "consumer_pause", zero: pauseState{}, handle: pauseConsumer},
+	{name: "CONSUMER.RESET", minArgs: 2, maxArgs: 2, response: "consumer_reset", zero: resetState{}, noAudit: true, handle: resetConsumer},
+	{name: "CONSUMER.UNPIN", minArgs: 2, maxArgs: 2, response: "consumer_unpin", handle: unpinConsumer},
+
 	{name: "STREAM.LEADER.STEPDOWN", minArgs: 1, maxArgs: 1, response: "stream_leader_stepdown", handle: needsReplicas},
 	{name: "STREAM.PEER.REMOVE", minArgs: 1, maxArgs: 1, response: "stream_remove_peer", handle: needsReplicas},
 	{name: "STREAM.PEER.EVACUATE", minArgs: 1, maxArgs: 1, response: "stream_evacuate_peer", handle: needsReplicas},

@@ -1,19 +1,167 @@
 package jetstream
 
-import "shoal/streams/api"
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
 
-type (
-	serviceConsumers struct{}
-	accountConsumers struct{}
-	streamConsumers  struct{}
+	"shoal/node/jetstream/consumer"
+	"shoal/node/pubsub"
+	"shoal/streams"
+	"shoal/streams/api"
 )
 
-func (s *Service) startConsumers() error                           { return nil }
-func (s *Service) stopConsumers()                                  {}
-func (a *account) startConsumers() error                           { return nil }
-func (a *account) stopConsumers()                                  {}
-func (st *stream) startConsumers()                                 {}
-func (st *stream) stopConsumers(deleted bool)                      {}
-func (st *stream) updateConsumers(old *api.StreamConfig)           {}
-func (st *stream) consumerConfigs() map[string]*api.ConsumerConfig { return nil }
-func (st *stream) consumerCount() int                              { return 0 }
+// streamConsumers is the table of a stream's consumers. Only the stream's lane changes it.
+type streamConsumers struct {
+	mu      sync.RWMutex // guards the rest
+	byName  map[string]*consumer.Consumer
+	visible int // those that are not direct
+}
+
+// consumer returns the named consumer, or nil.
+func (st *stream) consumer(name string) *consumer.Consumer {
+	st.consumers.mu.RLock()
+	defer st.consumers.mu.RUnlock()
+	return st.consumers.byName[name]
+}
+
+// consumerCount returns the length of consumerList.
+func (st *stream) consumerCount() int {
+	st.consumers.mu.RLock()
+	defer st.consumers.mu.RUnlock()
+	return st.consumers.visible
+}
+
+// allConsumers returns the consumers, sorted by name.
+func (st *stream) allConsumers() []*consumer.Consumer {
+	st.consumers.mu.RLock()
+	list := slices.Collect(maps.Values(st.consumers.byName))
+	st.consumers.mu.RUnlock()
+	slices.SortFunc(list, func(a, b *consumer.Consumer) int { return cmp.Compare(a.Name(), b.Name()) })
+	return list
+}
+
+// consumerList returns the consumers that clients see, sorted by name.
+func (st *stream) consumerList() []*consumer.Consumer {
+	return slices.DeleteFunc(st.allConsumers(), func(c *consumer.Consumer) bool { return c.Config().Direct })
+}
+
+// directConsumers returns the hidden consumers of mirrors and sources, sorted by name.
+func (st *stream) directConsumers() []*consumer.Consumer {
+	return slices.DeleteFunc(st.allConsumers(), func(c *consumer.Consumer) bool { return !c.Config().Direct })
+}
+
+func (st *stream) consumerConfigs() map[string]*api.ConsumerConfig {
+	configs := make(map[string]*api.ConsumerConfig)
+	for _, c := range st.consumerList() {
+		configs[c.Name()] = c.Config()
+	}
+	return configs
+}
+
+func (t *streamConsumers) add(c *consumer.Consumer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byName == nil {
+		t.byName = make(map[string]*consumer.Consumer)
+	}
+	if t.byName[c.Name()] = c; !c.Config().Direct {
+		t.visible++
+	}
+}
+
+func (t *streamConsumers) remove(c *consumer.Consumer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if delete(t.byName, c.Name()); !c.Config().Direct {
+		t.visible--
+	}
+}
+
+// startConsumers loads the stored consumers.
+func (st *stream) startConsumers() {
+	a := st.account
+	for _, stored := range st.Consumers() {
+		if c, err := a.consumers.Load(st.Stream, stored); err == nil {
+			st.consumers.add(c)
+		} else {
+			a.service.log.Error("A consumer is kept but not served, because its stream cannot be read",
+				"account", a.name, "stream", st.Name(), "consumer", stored.Name, "error", err)
+		}
+	}
+}
+
+func (st *stream) stopConsumers(deleted bool) {
+	for _, c := range st.allConsumers() {
+		st.consumers.remove(c)
+		c.Close(deleted)
+	}
+}
+
+// storeConsumers makes the engine know all consumers, before the retention begins to depend on them.
+func (st *stream) storeConsumers() *api.Error {
+	for _, c := range st.allConsumers() {
+		if err := c.Store(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skipPurged moves the consumers to the first message that a purge has left.
+func (st *stream) skipPurged() {
+	first := st.State().FirstSeq
+	for _, c := range st.allConsumers() {
+		c.SkipPurged(first)
+	}
+}
+
+// addConsumer creates a consumer with an unused name and a prepared configuration. The caller starts it.
+func (st *stream) addConsumer(from streams.Consumer) (*consumer.Consumer, *api.Error) {
+	c, err := st.account.consumers.Create(st.Stream, from)
+	if err == nil {
+		st.consumers.add(c)
+	}
+	return c, err
+}
+
+func (st *stream) removeConsumer(c *consumer.Consumer) *api.Error {
+	err := c.Delete()
+	if err == nil {
+		st.consumers.remove(c)
+		c.Close(true)
+	}
+	return err
+}
+
+// consumerHost implements [consumer.Host].
+type consumerHost struct{ *account }
+
+func (h consumerHost) Domain() (string, bool) {
+	o := h.service.options()
+	return o.Domain, o.AckV2
+}
+
+func (h consumerHost) Send(messages ...pubsub.Message) { h.service.send(h.acks, messages...) }
+
+func (h consumerHost) Event(subject, kind string, fields func() any) {
+	if h.out.HasInterest(subject) {
+		h.service.publishEvent(h.out, subject, kind, fields())
+	}
+}
+
+func (h consumerHost) Inactive(c *consumer.Consumer) {
+	name := c.Stream().Name()
+	h.lanes.add(laneKey{laneCalls, name}, job{run: func(*outbox) {
+		if st := h.stream(name); st != nil && st.consumer(c.Name()) == c && c.IsInactive() {
+			st.removeConsumer(c) // after a failure, the consumer asks again
+		}
+	}})
+}
+
+func (h consumerHost) Releasing(name string) {
+	if st := h.stream(name); st != nil {
+		st.unacked.Add(1)
+	}
+}

@@ -9,8 +9,8 @@ import (
 	"shoal/wire"
 )
 
-// intake is the sink for the publishes and API requests of an account. One sink takes both, which keeps them in
-// the order in which a client sent them.
+// intake is the sink for the publishes, acknowledgements and API requests of an account. One sink takes all,
+// which keeps them in the order in which a client sent them.
 type intake struct {
 	account *account
 	local   *pubsub.Local
@@ -43,7 +43,7 @@ func (in *intake) subscribe(subject string, st *stream) (sid string) {
 	in.newest = st
 	in.mu.Unlock()
 	// An account that imports another one's messages must not execute that account's requests.
-	sid, _ = in.local.Subscribe(pubsub.LocalSubscription{Subject: subject, NoImports: st == nil})
+	sid, _ = in.local.Subscribe(pubsub.LocalSubscription{Subject: subject, NoImports: st == nil, NoUnpack: true})
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.bySID[sid], in.newest = st, nil
@@ -83,11 +83,12 @@ func (in *intake) Take(b []byte) {
 		}
 		if st != nil {
 			st.publish(op)
-		} else {
+		} else if !in.account.takeForConsumer(op) {
 			in.account.takeRequest(op)
 		}
 	}
 	in.account.publisher.Flush()
+	in.account.consumers.flush()
 }
 
 // Pending implements [transport.Sink]. A full queue refuses publishes. It never slows down the publisher, whose

@@ -36,6 +36,7 @@ type lanes struct {
 
 	mu     sync.Mutex        // guards the rest
 	queues map[laneKey][]job // has a key for each goroutine
+	closed bool
 	load   [numLaneKinds]struct{ jobs, bytes int }
 }
 
@@ -44,7 +45,7 @@ func (l *lanes) add(key laneKey, j job) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	load := &l.load[key.kind]
-	if load.bytes >= maxLaneBytes || key.kind != laneRefusals && load.jobs >= l.account.service.options().MaxRequests {
+	if l.closed || load.bytes >= maxLaneBytes || key.kind != laneRefusals && load.jobs >= l.account.service.options().MaxRequests {
 		return false
 	}
 	load.jobs++
@@ -96,8 +97,13 @@ func (l *lanes) next(key laneKey, finished []job) []job {
 	return queue[:n]
 }
 
-// wait returns when all jobs are done. The intake must be closed.
-func (l *lanes) wait() { l.workers.Wait() }
+// wait refuses further jobs, and returns when all are done.
+func (l *lanes) wait() {
+	l.mu.Lock()
+	l.closed = true
+	l.mu.Unlock()
+	l.workers.Wait()
+}
 
 // outbox collects the responses of a lane, so that a client gets many in one write.
 type outbox struct {

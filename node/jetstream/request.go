@@ -9,7 +9,6 @@ import (
 
 	"shoal/node/pubsub"
 	"shoal/streams/api"
-	"shoal/subjects"
 	"shoal/wire"
 )
 
@@ -31,9 +30,6 @@ type request struct {
 
 // takeRequest copies a request into its lane. It runs in the intake.
 func (a *account) takeRequest(op *wire.Op) {
-	if rest, ok := bytes.CutPrefix(op.Subject, []byte(pullPrefix)); ok && subjects.NumTokens(rest) == 2 {
-		return // consumers have their own subscription
-	}
 	data := bytes.Clone(op.Payload)
 	r := &request{account: a, subject: string(op.Subject), reply: string(op.Reply), header: data[:op.HeaderLen], body: data[op.HeaderLen:]}
 	size := len(r.subject) + len(r.reply) + len(data)

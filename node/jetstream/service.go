@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shoal/node/jetstream/consumer"
 	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
@@ -65,7 +66,7 @@ type Service struct {
 	fastBatches    atomic.Int64 // open in all accounts
 	overloadLogged atomic.Int64 // number of the last interval with a log line
 	ackBuffers     sync.Pool
-	consumers      serviceConsumers
+	consumers      *consumer.Pool
 }
 
 // New returns a service that does nothing until [Service.Run].
@@ -151,10 +152,8 @@ func (s *Service) openDir(storeDir string) (*disk.Dir, error) {
 
 // serve runs the accounts until the service stops.
 func (s *Service) serve() error {
-	if err := s.startConsumers(); err != nil {
-		return err
-	}
-	defer s.stopConsumers()
+	s.consumers = consumer.NewPool(s.broker, s.log, s.Stop)
+	defer s.consumers.Close()
 	s.configure()
 	s.log.Info("Streams are stored in "+s.options().StoreDir, "streams", s.engine.Usage("").Streams)
 	close(s.started)

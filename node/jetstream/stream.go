@@ -69,10 +69,14 @@ func (st *stream) update(config *api.StreamConfig) *api.Error {
 			return err
 		}
 	}
+	if config.Retention != old.Retention {
+		if err := st.storeConsumers(); err != nil {
+			return err
+		}
+	}
 	if err := st.storeConfig(config); err != nil {
 		return err
 	}
-	st.updateConsumers(old)
 	st.updateSources(old)
 	st.adviseAction("UPDATED", "modify")
 	return nil

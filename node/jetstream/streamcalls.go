@@ -184,6 +184,9 @@ func purgeStream(r *request) (any, *api.Error) {
 		return nil, err
 	}
 	result := streams.Wait(func(done func(streams.Result)) { st.Purge(body.Filter, body.Seq, body.Keep, done) })
+	if result.Err == nil {
+		st.skipPurged()
+	}
 	return purged{true, result.Count}, result.Err
 }
 

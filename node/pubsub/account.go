@@ -28,6 +28,7 @@ type account struct {
 	// configured is set if clients may use the account. Other accounts are known only from peers or older
 	// options.
 	configured atomic.Bool
+	watcher    atomic.Pointer[func(pattern string)] // see Broker.WatchInterest
 
 	clients       atomic.Int64
 	slowConsumers atomic.Uint64
@@ -127,6 +128,7 @@ func (a *account) subscribe(s *subscription) {
 
 func (a *account) add(s *subscription) {
 	a.index.Insert(s.subject, s.queue, s)
+	a.notifyWatcher(s)
 	if !s.private {
 		a.broker.interest.Add(a.topic(s.subject, s.queue), 1)
 	}
@@ -137,12 +139,14 @@ func (a *account) remove(s *subscription) {
 		a.broker.interest.Add(a.topic(s.subject, s.queue), -1)
 	}
 	a.index.Remove(s.subject, s.queue, s)
+	a.notifyWatcher(s)
 }
 
 // unindex removes a subscription and its shadows from all accounts. The caller holds the reload lock.
 func (s *subscription) unindex() {
 	if s.session.isRoute {
 		s.account.Load().index.Remove(s.subject, s.queue, s)
+		s.account.Load().notifyWatcher(s)
 		return
 	}
 	s.account.Load().remove(s)

@@ -29,10 +29,11 @@ func (p *publisher) deliver(e *entry, op *wire.Op) bool {
 			g.allowResponses(op.Reply)
 		}
 		if p.pushedSubject != nil {
-			g = p.withPushedSubject(g)
+			p.addPushed(g, op)
+		} else {
+			f := p.formFor(g, op)
+			b.add(g, f.prefix(g), f.tail, f.size)
 		}
-		f := p.formFor(g, op)
-		b.add(g, f.prefix(g), f.tail, f.size)
 		if b.full && i < len(p.picks)-1 {
 			b.flushPart()
 		}
@@ -42,6 +43,10 @@ func (p *publisher) deliver(e *entry, op *wire.Op) bool {
 		p.cache.routed.Sent(len(g.subs), len(op.Payload))
 		if b.full {
 			b.flushPart()
+		}
+		if p.pushedSubject != nil {
+			p.addPushed(g, op)
+			continue
 		}
 		f := p.formFor(g, op)
 		p.relay(g, f.prefix(g), op, f.tail, f.size)

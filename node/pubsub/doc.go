@@ -13,6 +13,8 @@
 //	sid, err := l.Subscribe(pubsub.LocalSubscription{Subject: "orders.>", Handle: f})
 //	n, err := l.Publish(messages...)
 //
+// A [Pusher] sends the messages of streams to their consumers.
+//
 // [Client.Detach] and [Client.Restore] move a session to another broker as plain data.
 //
 // # The path of a message

@@ -89,9 +89,10 @@ func (p *publisher) forwardRequest(s *accountconf.Service, op *wire.Op, depth in
 	return delivered
 }
 
-// redirectReply replaces the reply subject of a message with one in the destination account.
+// redirectReply replaces the reply subject of a message with one in the destination account. A pushed message
+// keeps its reply subject, from which clients read its sequence.
 func (p *publisher) redirectReply(op *wire.Op, other *account, once bool, threshold time.Duration) {
-	if len(op.Reply) > 0 {
+	if len(op.Reply) > 0 && p.pushedSubject == nil {
 		op.Reply, op.Tail = []byte(p.expectReply(other, string(op.Reply), once, threshold)), nil
 	}
 }
@@ -126,7 +127,7 @@ func (p *publisher) forwardResponse(op *wire.Op) bool {
 	if !delivered {
 		to.replies.Drop(string(response.Reply))
 	}
-	if !delivered || len(op.Payload) == 0 { // an empty message ends a stream
+	if !delivered || len(op.Payload) == 0 && p.pushedSubject == nil { // an empty message ends a stream
 		here.replies.Drop(string(op.Subject))
 	}
 	return delivered

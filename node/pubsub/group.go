@@ -37,6 +37,7 @@ type groupKey struct {
 	sidLen       int32
 	noHeaders    bool   // the receivers understand no headers
 	mayRespond   bool   // the receivers have allow_responses
+	noUnpack     bool   // see LocalSubscription.NoUnpack
 	localSubject string // the subject that the receivers see, if an import changes it
 }
 
@@ -46,7 +47,7 @@ func (c *cache) nextKey(r *receiver, s *subscription, localSubject string) group
 		r.round, r.nth = c.round, 0
 	}
 	r.nth++
-	return groupKey{r.nth, int32(len(s.sid)), !s.session.headers.Load(), s.session.responses.Load() != nil, localSubject}
+	return groupKey{r.nth, int32(len(s.sid)), !s.session.headers.Load(), s.session.responses.Load() != nil, s.noUnpack, localSubject}
 }
 
 // join adds a subscription to a group that is not yet complete.

@@ -1,12 +1,12 @@
 package pubsub
 
 import (
-	"slices"
+	"bytes"
 
 	"shoal/wire"
 )
 
-// A stream of JetStream that lives on a nats-server pushes its messages to the subject of a consumer.
+// A stream pushes its messages to the subject of a consumer.
 // When such a message crosses a route, the subject under which it was published is packed behind the
 // reply subject, and the last server of its way shows clients both as they were:
 //
@@ -36,21 +36,20 @@ func unpackPush(packed []byte) (reply, subject []byte, ok bool) {
 	return nil, nil, false
 }
 
-// deliverPushed is deliver for a message that clients see under its original subject.
-func (p *publisher) deliverPushed(e *entry, op *wire.Op, reply, subject []byte) {
-	pushed := *op
-	pushed.Reply, pushed.Tail = reply, nil
-	p.pushedSubject = subject
-	p.deliver(e, &pushed)
-	p.pushedSubject = nil
-}
-
-// withPushedSubject returns a copy of g whose prefix has the original subject of a pushed message.
-func (p *publisher) withPushedSubject(g *group) *group {
-	pushed := *g
-	pushed.rendered = 0
-	sid := len(g.prefix) - len("  ") - int(g.sidLen) // including the spaces around it
-	pushed.prefix = slices.Concat([]byte("HMSG "), p.pushedSubject, g.prefix[sid:])
-	pushed.barePrefix = pushed.prefix[1:]
-	return &pushed
+// addPushed renders a pushed message for g. Clients see the original subject, and peers get it packed.
+func (p *publisher) addPushed(g *group, op *wire.Op) {
+	f := p.formFor(g, op)
+	prefix := f.prefix(g)
+	if g.routed {
+		packed := append(append(append(p.packed[:0], op.Reply...), '@'), p.pushedSubject...)
+		p.packed = append(packed, f.tail[len(op.Reply):]...) // the tail begins with the reply
+		p.relay(g, prefix, &wire.Op{Reply: packed}, p.packed, f.size)
+		return
+	}
+	if !g.noUnpack {
+		verb, sid := bytes.IndexByte(prefix, ' ')+1, len(prefix)-len("  ")-int(g.sidLen) // including the spaces
+		p.line = append(append(append(p.line[:0], prefix[:verb]...), p.pushedSubject...), prefix[sid:]...)
+		prefix = p.line
+	}
+	p.batch.add(g, prefix, f.tail, f.size)
 }

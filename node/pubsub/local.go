@@ -69,6 +69,8 @@ type LocalSubscription struct {
 	Private bool
 	// NoImports leaves out the messages that the account imports.
 	NoImports bool
+	// NoUnpack shows a pushed message under the subject to which it was sent, not under its original one.
+	NoUnpack bool
 	// Handle gets the messages, and may keep them. One goroutine at a time calls the handlers of a client. It
 	// must be nil if the client has a sink.
 	Handle func(*Message)
@@ -117,7 +119,8 @@ func (l *Local) Subscribe(o LocalSubscription) (sid string, err error) {
 	}
 	l.lastSID++
 	c, b := &l.session, l.session.broker
-	s := &subscription{session: c, subject: o.Subject, queue: o.Queue, sid: strconv.Itoa(l.lastSID), private: o.Private, noImports: o.NoImports}
+	s := &subscription{session: c, subject: o.Subject, queue: o.Queue, sid: strconv.Itoa(l.lastSID)}
+	s.private, s.noImports, s.noUnpack = o.Private, o.NoImports, o.NoUnpack
 	s.account.Store(c.account.Load())
 	if l.inbox != nil {
 		l.inbox.setHandler(s.sid, o.Handle)

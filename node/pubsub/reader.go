@@ -33,7 +33,8 @@ type publisher struct {
 	original, stripped form
 	tail               []byte // backs original.tail if it has to be rebuilt
 	pushedSubject      []byte // the original subject of a pushed message, or nil
-	line               []byte // backs a prefix with queue names
+	packed             []byte // backs the tail of a pushed message for a peer
+	line               []byte // backs a prefix with queue names or an original subject
 }
 
 func (b *Broker) newPublisher(c *Session) *publisher {

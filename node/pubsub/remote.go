@@ -66,6 +66,7 @@ func (r *Route) addInterest(op *wire.Op) {
 	s.weight.Store(int32(op.Max))
 	s.setFilter(rules)
 	account.index.Insert(s.subject, s.queue, s)
+	account.notifyWatcher(s)
 	r.subs.add(s) // last, so that a subscription in the statistics already gets messages
 }
 
@@ -108,18 +109,21 @@ func (r *Route) deliver(p *publisher, op *wire.Op) {
 	p.cache.routed.InBytes += uint64(len(op.Payload))
 	p.unserved = p.unserved[:0]
 	e := p.cache.lookup(op.Subject)
+	shown := op
 	if reply, subject, ok := unpackPush(op.Reply); ok {
-		p.deliverPushed(e, op, reply, subject)
-	} else {
-		p.deliver(e, op)
+		unpacked := *op
+		unpacked.Reply, unpacked.Tail = reply, nil
+		shown, p.pushedSubject = &unpacked, subject
 	}
+	p.deliver(e, shown)
 	replies := e.forwarding != nil && e.forwarding.reply // e may be reused for another subject
 	if len(p.unserved) > 0 {
 		r.bounce(p, op)
 	}
 	if replies {
-		p.forwardResponse(op)
+		p.forwardResponse(shown)
 	}
+	p.pushedSubject = nil
 }
 
 // bounce forwards a message for queue groups that lost their last local member while it was in flight. This

@@ -26,8 +26,8 @@ type subscription struct {
 	weight atomic.Int32
 	// leaf is set if the peer has the interest from a leaf node.
 	leaf bool
-	// private and noImports come from [LocalSubscription].
-	private, noImports bool
+	// private, noImports and noUnpack come from [LocalSubscription].
+	private, noImports, noUnpack bool
 	// extras is nil for most subscriptions. Its value is immutable, and is replaced as a whole.
 	extras atomic.Pointer[extras]
 }

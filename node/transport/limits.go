@@ -32,6 +32,14 @@ func (c *Conn) pending() int {
 	return c.out.backlog()
 }
 
+// IsBusy reports whether the backlog is large enough that a sender that can wait should do so. That is long before
+// publishers are slowed down.
+func (c *Conn) IsBusy() bool {
+	const maxBacklog = 2 << 20
+	n := c.pending()
+	return n > min(maxBacklog, c.limits.Load().MaxPending/4) || c.isCongested(n)
+}
+
 // shouldDrop reports whether b is dropped because this connection must not slow down publishers. The caller
 // holds the outbound lock.
 func (c *Conn) shouldDrop(b *Buffer) bool {

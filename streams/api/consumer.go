@@ -80,5 +80,5 @@ type SequenceInfo struct {
 type PriorityGroupInfo struct {
 	Group      string    `json:"group"`
 	PinnedID   string    `json:"pinned_client_id,omitempty"`
-	PinnedTime time.Time `json:"pinned_ts,omitzero"`
+	PinnedTime time.Time `json:"pinned_ts"`
 }

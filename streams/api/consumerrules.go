@@ -196,12 +196,12 @@ func IsPriorityGroup(s string) bool {
 // CheckWorkQueue returns an error unless c can share a work queue with its other consumers: each message must go
 // to one consumer at most.
 func (c *ConsumerConfig) CheckWorkQueue(others []*ConsumerConfig) *Error {
-	if c.Direct {
+	if c.Direct || c.Sourcing {
 		return nil
 	}
 	var r rules
 	for _, other := range others {
-		if !other.Direct {
+		if !other.Direct && !other.Sourcing {
 			r.refuse(len(c.Filters()) == 0, CodeWorkQueueUnfiltered)
 			r.refuse(len(other.Filters()) == 0 || Overlap(c.Filters(), other.Filters()...), CodeWorkQueueOverlap)
 		}

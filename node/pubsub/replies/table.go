@@ -111,6 +111,17 @@ func (t *Table) Take(subject string) (Reply, bool) {
 	return *r, !expired
 }
 
+// Peek is like Take, but consumes nothing.
+func (t *Table) Peek(subject string) (Reply, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.bySubject[subject]; e != nil {
+		r := e.Value.(*Reply)
+		return *r, !time.Now().After(r.Expires)
+	}
+	return Reply{}, false
+}
+
 // Drop removes a reply, if it is pending.
 func (t *Table) Drop(subject string) {
 	t.mu.Lock()

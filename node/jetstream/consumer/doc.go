@@ -1,0 +1,27 @@
+// Package consumer delivers the messages of streams to clients, and tracks their acknowledgements.
+//
+//	pool := consumer.NewPool(broker, log, onFailure)
+//	account := pool.NewAccount(name, host)
+//	c, err := account.Create(stream, description)
+//	c.Start()
+//
+//	c.Pull(reply, header, body) // these only queue, so a sink may call them
+//	c.Ack(ack, reply, payload)
+//	c.Wake()
+//
+// A [Consumer] has no goroutine. A request, a new message, a subscriber or its timer wakes it, and a worker of the
+// [Pool] gives it a turn. Start with turn.go. One turn does this:
+//
+//  1. It executes the queued acknowledgements (ack.go) and pull requests (pull.go).
+//  2. It finds the messages whose acknowledgements are overdue (redeliver.go).
+//  3. It sends one batch (deliver.go) to the waiting requests or to the deliver subject (push.go).
+//  4. It reports all changes to the stream as one record (position.go).
+//
+// # Guarantees
+//
+//   - A message counts as delivered only if it had a subscriber.
+//   - An acknowledgement is confirmed only after it is synced. Deliveries and unconfirmed acknowledgements are
+//     synced a few milliseconds later, so a crash may repeat them, even beyond max_deliver.
+//   - Delivery waits for a slow client, with or without flow control, unless the subject has a faster subscriber.
+//   - A damaged message stops its consumer. It is never skipped.
+package consumer
