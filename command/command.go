@@ -27,7 +27,7 @@ func Main() int {
 // run executes the command line and returns the exit status. It prints each error on one line, which suits
 // both terminals and service logs. A configuration file can yield several errors.
 func run(args []string, std console.Streams) int {
-	if len(args) == 3 && slices.Contains([]string{"-h", "-help", "--help"}, args[1]) && !strings.HasPrefix(args[2], "-") {
+	if len(args) == 3 && isHelpFlag(args[1]) && !strings.HasPrefix(args[2], "-") {
 		args = []string{args[0], "help", args[2]} // package cli accepts a command name after --help, but not "all"
 	}
 	app := newApp(args, std)
@@ -99,13 +99,21 @@ func newApp(args []string, std console.Streams) *cli.App {
 	app.CustomAppHelpTemplate = serverHelp(app, slices.Contains(args, allHelp))
 	app.Flags = append(app.Flags, cli.HelpFlag) // package cli omits the flag when a help command exists
 	for _, command := range app.Commands {
-		// Allow "help" as a subject.
-		command.HideHelpCommand = true
-		command.OnUsageError = usageError
 		command.Before = refuseServerFlags
-		command.CustomHelpTemplate = commandHelp(command)
+		prepareCommand(command, "shoal "+command.Name)
 	}
 	return app
+}
+
+// prepareCommand sets the help page and the error handling of a command and its actions.
+func prepareCommand(command *cli.Command, fullName string) {
+	command.HideHelpCommand = true // allow "help" as a subject
+	command.OnUsageError = usageError
+	command.CustomHelpTemplate = commandHelp(command, fullName)
+	for _, action := range command.Subcommands {
+		prepareCommand(action, fullName+" "+action.Name)
+		command.Action = explainActions
+	}
 }
 
 // refuseServerFlags keeps `shoal -p 4333 pub …` from ignoring the port silently.

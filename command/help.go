@@ -33,6 +33,14 @@ func helpCommand(std console.Streams) *cli.Command {
 		Usage:     "show help for a command, or all server flags",
 		ArgsUsage: "[COMMAND|" + allHelp + "]",
 		Action: func(c *cli.Context) error {
+			if command := c.App.Command(c.Args().First()); c.NArg() == 2 && command != nil && len(command.Subcommands) > 0 {
+				action := command.Command(c.Args().Get(1))
+				if action == nil {
+					return unknownAction(command, c.Args().Get(1))
+				}
+				_, err := io.WriteString(std.Out, action.CustomHelpTemplate)
+				return err
+			}
 			if c.NArg() > 1 {
 				return cmdline.ExactArgs(c, 1)
 			}
@@ -51,6 +59,15 @@ func helpCommand(std console.Streams) *cli.Command {
 			return err
 		},
 	}
+}
+
+// explainActions runs in place of a command with actions if none of them is named.
+func explainActions(c *cli.Context) error {
+	if c.Args().Present() && c.Args().First() != "help" {
+		return unknownAction(c.Command, c.Args().First())
+	}
+	_, err := io.WriteString(c.App.Writer, c.Command.CustomHelpTemplate)
+	return err
 }
 
 // versionCommand is `shoal version`.
@@ -103,19 +120,25 @@ func serverHelp(app *cli.App, all bool) string {
 }
 
 // commandHelp returns the text of `shoal COMMAND --help`. Each line of the description becomes a paragraph.
-func commandHelp(c *cli.Command) string {
+func commandHelp(c *cli.Command, fullName string) string {
 	var b strings.Builder
-	usage := "shoal " + c.Name
+	usage := fullName
 	if c.ArgsUsage != "" {
 		usage += " " + c.ArgsUsage
 	}
 	if len(c.Flags) > 0 {
 		usage += " [FLAGS]"
 	}
-	fmt.Fprintf(&b, "shoal %s: %s\n\nUsage:\n  %s\n", c.Name, c.Usage, usage)
+	fmt.Fprintf(&b, "%s: %s\n\nUsage:\n  %s\n", fullName, c.Usage, usage)
 	for text := range strings.Lines(c.Description) {
 		b.WriteString("\n")
 		console.Paragraph(&b, "", 0, text)
+	}
+	if len(c.Subcommands) > 0 {
+		fmt.Fprintf(&b, "\nActions (shoal help %s ACTION shows details):\n", c.Name)
+	}
+	for _, action := range c.Subcommands {
+		entry(&b, strings.TrimSpace(action.Name+" "+action.ArgsUsage), action.Usage)
 	}
 	helpFlags(&b, c.Flags)
 	return b.String()

@@ -29,6 +29,8 @@ func usageError(c *cli.Context, err error, isCommand bool) error {
 	if m := unknownFlag.FindStringSubmatch(text); m != nil {
 		hint := "see " + c.Command.HelpName + " --help"
 		switch name := nearestFlag(c.Command.Flags, m[1]); {
+		case isCommand && len(c.Command.Subcommands) > 0:
+			hint = "the flags come after the action"
 		case m[1] == allHelp:
 			hint = "did you mean shoal help " + allHelp + "?"
 		case name != "":
@@ -98,18 +100,29 @@ func unknownCommand(app *cli.App, typed string) error {
 	case typed == "stop":
 		hint = "shoal --signal quit stops a server"
 	default:
-		if name := nearestCommand(app, typed); name != "" {
+		if name := nearestCommand(app.Commands, typed); name != "" {
 			hint = "did you mean " + name + "?"
 		}
 	}
 	return fmt.Errorf("%s: unknown command, %s", typed, hint)
 }
 
+// unknownAction returns the error for an action that command does not have.
+func unknownAction(command *cli.Command, typed string) error {
+	if name := nearestCommand(command.Subcommands, typed); name != "" {
+		return fmt.Errorf("%s: unknown action, did you mean %s?", typed, name)
+	}
+	if strings.Contains(typed, "@") {
+		typed = config.RedactURL(typed)
+	}
+	return fmt.Errorf("%s: unknown action, see shoal help %s", typed, command.Name)
+}
+
 // nearestCommand returns the command name most similar to typed, or "". It also matches the longer or shorter
 // names of other tools, such as publish and req.
-func nearestCommand(app *cli.App, typed string) string {
+func nearestCommand(commands []*cli.Command, typed string) string {
 	var names []string
-	for _, c := range app.Commands {
+	for _, c := range commands {
 		if len(typed) > 2 && (strings.HasPrefix(c.Name, typed) || strings.HasPrefix(typed, c.Name)) {
 			return c.Name
 		}
@@ -137,7 +150,16 @@ func flagsFirst(app *cli.App, args []string) []string {
 		return args
 	}
 	var flags, others []string
-	rest := args[2:]
+	names, rest := args[:2:2], args[2:]
+	if len(command.Subcommands) > 0 {
+		if isHelpFlag(args[2]) {
+			return names // package cli would use its own template
+		}
+		if command = command.Command(args[2]); command == nil {
+			return args[:3]
+		}
+		names, rest = args[:3:3], args[3:]
+	}
 	for len(rest) > 0 {
 		arg := rest[0]
 		rest = rest[1:]
@@ -145,6 +167,8 @@ func flagsFirst(app *cli.App, args []string) []string {
 		case arg == "--":
 			others = append(others, rest...)
 			rest = nil
+		case isHelpFlag(arg):
+			return append([]string{names[0], "help"}, names[1:]...) // package cli would take an argument for a topic
 		case len(arg) < 2 || arg[0] != '-':
 			others = append(others, arg)
 		default:
@@ -154,16 +178,18 @@ func flagsFirst(app *cli.App, args []string) []string {
 			}
 			if len(rest) == 0 {
 				// The flag lacks its value. Append nothing, because it would be parsed as the value.
-				return append(args[:2:2], flags...)
+				return append(names, flags...)
 			}
 			flags = append(flags, rest[0])
 			rest = rest[1:]
 		}
 	}
-	ordered := append(args[:2:2], flags...)
+	ordered := append(names, flags...)
 	ordered = append(ordered, "--")
 	return append(ordered, others...)
 }
+
+func isHelpFlag(arg string) bool { return arg == "-h" || arg == "-help" || arg == "--help" }
 
 // takesValue reports whether the argument after arg, a flag of command, is the flag's value.
 func takesValue(command *cli.Command, arg string) bool {

@@ -170,6 +170,14 @@ func TestMistakes(t *testing.T) {
 		{"keys", "an action is missing: shoal keys ACTION [KEY]"},
 
 		{"-p 4333 pub a b", `-p: is a flag of the server; the flags of "shoal pub" come after it`},
+		{"stream veiw A -s x", "veiw: unknown action, did you mean view?"},
+		{"help kv frobnicate", "frobnicate: unknown action, see shoal help kv"},
+		{"stream -s x ls", "-s: unknown flag, the flags come after the action"},
+		{"stream add", "an argument is missing: shoal stream add STREAM [SUBJECT...]"},
+		{"stream add A --max-age 1h", "--max-age: unknown flag, did you mean --max_age?"},
+		{"stream add A --retention work", `--retention: "work" is unknown, use limits, interest or workqueue`},
+		{"kv rm A key", `"key" is one argument too many: shoal kv rm BUCKET`},
+		{"consumer add A b --from 0", `--from: "0" is unknown, use all, new, last, a sequence or a time such as 2h`},
 		{"pub", "a subject is missing: shoal pub SUBJECT [BODY]"},
 		{"pub a b c", `"c" is one argument too many, quote a text with spaces: shoal pub SUBJECT [BODY]`},
 		{"pub a -1", "-1: unknown flag, see shoal pub --help; write -- before an argument that begins with a dash"},
@@ -223,6 +231,10 @@ func TestHelp(t *testing.T) {
 		{"--help pub", []string{"shoal pub SUBJECT [BODY]"}},
 		{"sub --help", []string{"shoal sub SUBJECT", "--queue GROUP", "-s, --server URL", "[$SHOAL_URL, $NATS_URL]"}},
 		{"bench --help", []string{"shoal bench [SUBJECT]", "--rate N", "--warmup TIME", "(500ms)"}},
+		{"stream", []string{"shoal stream ACTION", "purge STREAM [PATTERN]"}},
+		{"consumer --help", []string{"next STREAM CONSUMER"}},
+		{"help kv put", []string{"shoal kv put BUCKET KEY [VALUE]", "--revision N"}},
+		{"stream add A -h", []string{"--max_age TIME", "--domain NAME"}},
 		{"request -h", []string{"--replies N", "-H, --header KEY:VALUE"}},
 	} {
 		status, stdout, stderr := runCommand("", strings.Fields(tt.args)...)

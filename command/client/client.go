@@ -21,7 +21,10 @@ import (
 
 // Commands returns the client commands, in the order of the help page.
 func Commands(std console.Streams) []*cli.Command {
-	return []*cli.Command{pubCommand(std), subCommand(std), requestCommand(std), replyCommand(std), benchCommand(std)}
+	return []*cli.Command{
+		pubCommand(std), subCommand(std), requestCommand(std), replyCommand(std), benchCommand(std),
+		streamCommand(std), consumerCommand(std), kvCommand(std), objectCommand(std),
+	}
 }
 
 const defaultServer = "nats://127.0.0.1:4222"

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/nats-io/nats.go"
-	"github.com/urfave/cli/v2"
 
 	"shoal/command/console"
 )
@@ -55,13 +54,13 @@ func parseHeaders(lines []string) (nats.Header, error) {
 	return header, nil
 }
 
-// body returns the payload from the second argument. It reads standard input if the argument is "-", or if it
+// body returns the payload from the first of args. It reads standard input if the argument is "-", or if it
 // is missing and standard input is not a terminal.
-func (c *client) body(nc *nats.Conn, args cli.Args) ([]byte, error) {
-	if text := args.Get(1); args.Len() > 1 && text != "-" {
-		return []byte(text), nil
+func (c *client) body(nc *nats.Conn, args []string) ([]byte, error) {
+	if len(args) > 0 && args[0] != "-" {
+		return []byte(args[0]), nil
 	}
-	if args.Len() < 2 && console.IsTerminal(c.In) {
+	if len(args) == 0 && console.IsTerminal(c.In) {
 		return nil, nil
 	}
 	limit := nc.MaxPayload()

@@ -47,6 +47,10 @@ const (
 //
 // Without a subject, the first line has only the size and the notes.
 func (p *printer) show(at time.Time, msg *nats.Msg, subject string, notes ...string) {
+	p.showNumbered(at, uint64(p.n+1), msg, subject, notes...)
+}
+
+func (p *printer) showNumbered(at time.Time, number uint64, msg *nats.Msg, subject string, notes ...string) {
 	p.n++
 	if p.raw {
 		p.w.Write(msg.Data)
@@ -57,7 +61,7 @@ func (p *printer) show(at time.Time, msg *nats.Msg, subject string, notes ...str
 	if subject != "" {
 		title = escape(subject) + "  (" + title + ")"
 	}
-	fmt.Fprintf(p.w, "%s %7s  %s\n", at.Format(timeFormat), "#"+strconv.Itoa(p.n), title)
+	fmt.Fprintf(p.w, "%s %7s  %s\n", at.Format(timeFormat), "#"+strconv.FormatUint(number, 10), title)
 	for _, key := range slices.Sorted(maps.Keys(msg.Header)) {
 		for _, value := range msg.Header[key] {
 			p.line(escape(key) + ": " + escape(value))
@@ -121,4 +125,13 @@ func escape(text string) string {
 	}
 	quoted := strconv.Quote(text)
 	return quoted[1 : len(quoted)-1]
+}
+
+// showStored prints a stored message. Its title has the date unless the message is from today.
+func (p *printer) showStored(at time.Time, seq uint64, msg *nats.Msg, notes ...string) {
+	at = at.Local()
+	if date := at.Format(time.DateOnly); date != time.Now().Format(time.DateOnly) {
+		notes = append(notes, "on "+date)
+	}
+	p.showNumbered(at, seq, msg, msg.Subject, notes...)
 }

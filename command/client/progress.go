@@ -30,16 +30,21 @@ func newProgressBar(out io.Writer, off bool) *progressBar {
 }
 
 func (b *progressBar) show(p loadtest.Progress) {
-	if b.out == nil || time.Since(b.drawn) < redrawInterval {
-		return
-	}
-	b.drawn = time.Now()
 	rate := ""
 	if p.PerSecond >= 1 {
 		rate = withCommas(uint64(p.PerSecond)) + " msg/s"
 	}
-	// Pad the phase so that the bar does not move. The frame makes an empty bar visible.
-	fmt.Fprintf(b.out, "\r%-11s ▕%s▏ %3.0f %%  %s\x1b[K", p.Phase, b.style.paint(cyan, b.style.bar(p.Done, progressWidth)), 100*p.Done, rate)
+	b.draw(p.Phase, p.Done, rate)
+}
+
+// draw shows that a share from 0 to 1 is done, unless the bar was drawn a moment ago.
+func (b *progressBar) draw(label string, share float64, note string) {
+	if b.out == nil || time.Since(b.drawn) < redrawInterval {
+		return
+	}
+	b.drawn = time.Now()
+	// Pad the label so that the bar does not move. The frame makes an empty bar visible.
+	fmt.Fprintf(b.out, "\r%-11s ▕%s▏ %3.0f %%  %s\x1b[K", label, b.style.paint(cyan, b.style.bar(share, progressWidth)), 100*share, note)
 }
 
 // erase removes the line.

@@ -59,7 +59,7 @@ func (c *client) pub(ctx context.Context, args cli.Args, msg *nats.Msg, count in
 		return err
 	}
 	defer nc.Close()
-	if msg.Data, err = c.body(nc, args); err != nil {
+	if msg.Data, err = c.body(nc, args.Tail()); err != nil {
 		return err
 	}
 	ctx, stop := console.UntilInterrupted(ctx)

@@ -53,7 +53,7 @@ func (c *client) reply(ctx context.Context, args cli.Args, queue string, echo bo
 	defer nc.Close()
 	var body []byte
 	if !echo {
-		if body, err = c.body(nc, args); err != nil {
+		if body, err = c.body(nc, args.Tail()); err != nil {
 			return err
 		}
 	}

@@ -106,7 +106,8 @@ func (v sizeValue) String() string {
 	return strconv.Itoa(*v.bytes)
 }
 
-// Duration returns a flag value that stores a positive duration in d. A bare number means seconds.
+// Duration returns a flag value that stores a positive duration in d. A bare number means seconds, and
+// one with the suffix d means days.
 func Duration(d *time.Duration) cli.Generic { return durationValue{d} }
 
 type durationValue struct{ duration *time.Duration }
@@ -115,6 +116,11 @@ func (v durationValue) Set(text string) error {
 	d, err := time.ParseDuration(text)
 	if seconds, floatErr := strconv.ParseFloat(text, 64); floatErr == nil && math.Abs(seconds) < 1e9 {
 		d, err = time.Duration(seconds*float64(time.Second)), nil
+	}
+	if number, ok := strings.CutSuffix(text, "d"); ok {
+		if days, intErr := strconv.ParseUint(number, 10, 16); intErr == nil {
+			d, err = time.Duration(days)*24*time.Hour, nil
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("%s is not a duration, write it like 500ms, 10s or 2m", console.Quote(text))
