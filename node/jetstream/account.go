@@ -29,6 +29,7 @@ type account struct {
 	fast      fastBatches
 	requests  requestCounts
 	consumers accountConsumers
+	transfers transfers
 
 	mu      sync.RWMutex // guards streams
 	streams map[string]*stream
@@ -57,7 +58,11 @@ func (s *Service) startAccount(o *pubsub.AccountOptions, limits api.AccountLimit
 	a.consumers.Account = s.consumers.NewAccount(name, consumerHost{a})
 	s.setAccount(name, a)
 	for _, stored := range s.engine.Streams(name) {
-		(&stream{Stream: stored, account: a}).serve()
+		if st := (&stream{Stream: stored, account: a}); st.Config().IsRestoring() {
+			st.abandonRestore(ErrStopped)
+		} else {
+			st.serve()
+		}
 	}
 	for _, prefix := range []string{consumer.AckPrefix, consumer.FlowPrefix, apiPrefix} {
 		a.intake.subscribe(prefix+">", nil)
@@ -71,6 +76,7 @@ func (s *Service) startAccount(o *pubsub.AccountOptions, limits api.AccountLimit
 // stop ends all work. Publishes that are in the engine's queue are still acknowledged until close.
 func (a *account) stop() {
 	a.intake.close()
+	a.transfers.stop()
 	a.lanes.wait()
 	a.fast.stop()
 	for _, st := range a.streamList() {

@@ -31,6 +31,8 @@ var calls = []call{
 	{name: "STREAM.PURGE", minArgs: 1, maxArgs: 1, response: "stream_purge", zero: purged{}, handle: purgeStream},
 	{name: "STREAM.MSG.GET", minArgs: 1, maxArgs: 1, response: "stream_msg_get", noAudit: true, handle: getMessage},
 	{name: "STREAM.MSG.DELETE", minArgs: 1, maxArgs: 1, response: "stream_msg_delete", handle: deleteMessage},
+	{name: "STREAM.SNAPSHOT", minArgs: 1, maxArgs: 1, response: "stream_snapshot", handle: snapshotStream},
+	{name: "STREAM.RESTORE", minArgs: 1, maxArgs: 1, response: "stream_restore", zero: api.RestoreResponse{}, handle: restoreStream},
 
 	{name: "CONSUMER.CREATE", minArgs: 1, maxArgs: -1, response: "consumer_create", handle: createConsumer},
 	{name: durableCreate, minArgs: 2, maxArgs: 2, response: "consumer_create", handle: createConsumer},

@@ -23,6 +23,7 @@ func storedMetadata(m map[string]string, level int) map[string]string {
 	maps.Copy(stored, m)
 	delete(stored, keyLevel)
 	delete(stored, keyVersion)
+	delete(stored, keyRestoring)
 	stored[keyRequiredLevel] = strconv.Itoa(level)
 	return stored
 }

@@ -56,10 +56,14 @@ func (st *Stream) ageDue() int64 {
 	return st.state.deadline(st.ageTime, st.Config.MaxAge)
 }
 
+// isFrozen reports whether expiry and schedules are off. During a restore, a generated message would take the
+// sequence of a restored one.
+func (st *Stream) isFrozen() bool { return st.Config.Sealed || st.Config.IsRestoring() }
+
 func (st *Stream) setTimers() {
 	s := st.state
 	due, firing := min(st.ageDue(), st.ttls.next().due), st.firings.next().due
-	if st.Config.Sealed {
+	if st.isFrozen() {
 		due, firing = Never, Never
 	}
 	if n := len(st.ids.queue); n > 0 { // publishes expire IDs too, so the timer only frees an idle stream's memory
@@ -71,7 +75,7 @@ func (st *Stream) setTimers() {
 
 func (st *Stream) expire() {
 	st.expireIDs()
-	if st.Config.Sealed {
+	if st.isFrozen() {
 		return
 	}
 	now := st.state.now

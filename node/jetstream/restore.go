@@ -1,0 +1,159 @@
+package jetstream
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"time"
+
+	"shoal/node/pubsub"
+	"shoal/streams/api"
+	"shoal/streams/backup"
+)
+
+const (
+	firstChunkTimeout = 5 * time.Second
+	nextChunkTimeout  = time.Minute // an import may have to wait for its origin
+)
+
+func restoreStream(r *request) (any, *api.Error) {
+	if r.isEmpty() {
+		return nil, api.CodeBadRequest.Err()
+	}
+	var body api.Snapshot
+	if err := r.decode(&body); err != nil {
+		return nil, err
+	}
+	a, config := r.account, &body.Config
+	if config.Name != r.args[0] {
+		return nil, api.CodeStreamNameMismatch.Err()
+	}
+	if err := a.prepareStream(config, false); err != nil {
+		return nil, err
+	}
+	if a.service.engine.Stream(a.name, config.Name) != nil {
+		return nil, api.CodeRestoreNameInUse.Err()
+	}
+	if err := a.checkSpace(config.Storage, max(config.MaxBytes, int64(body.State.Bytes))); err != nil {
+		return nil, err
+	}
+	st, err := a.addStream(config.ForRestore(), time.Time{})
+	if err != nil {
+		return nil, err
+	}
+	if err = a.startTransfer(func(ctx context.Context, local *pubsub.Local) { st.restore(ctx, local, r, config) }); err != nil {
+		st.abandonRestore(err)
+	}
+	return nil, err
+}
+
+// restore answers the request and receives the archive. Clients see the stream only when it is complete.
+func (st *stream) restore(ctx context.Context, local *pubsub.Local, r *request, config *api.StreamConfig) {
+	start, subject := time.Now().UTC(), "$JS.SNAPSHOT.RESTORE."+st.Name()+"."+rand.Text()
+	in := &chunkReceiver{ctx: ctx, local: local, chunks: make(chan *pubsub.Message)}
+	if _, err := local.Subscribe(pubsub.LocalSubscription{Subject: subject, Handle: in.take}); err != nil {
+		st.abandonRestore(err)
+		r.respond(nil, api.CodeRestoreSubscribeFailed.Err(subject, err))
+		return
+	}
+	r.respond(api.RestoreResponse{DeliverSubject: subject}, nil)
+	r.adviseTransfer("RESTORE_CREATE", "restore_create", map[string]any{})
+
+	var info *api.StreamInfo
+	var failure *api.Error
+	err := st.fill(ctx, backup.NewReader(in), config)
+	if err == nil {
+		info, err = st.completeRestore(config)
+	}
+	if err != nil {
+		st.abandonRestore(err)
+		failure = api.CodeRestoreFailed.Err(err)
+	}
+	if in.reply != "" {
+		st.account.service.send(local, pubsub.Message{Subject: in.reply, Payload: (&call{response: "stream_create"}).encode(info, failure)})
+	}
+	r.adviseTransfer("RESTORE_COMPLETE", "restore_complete", map[string]any{"start": start, "end": time.Now().UTC(), "bytes": in.size})
+}
+
+// completeRestore gives the stream its real configuration and starts it, in its lane.
+func (st *stream) completeRestore(config *api.StreamConfig) (info *api.StreamInfo, _ error) {
+	done := make(chan *api.Error, 1)
+	complete := func(*outbox) {
+		err := st.storeConfig(config)
+		if err == nil {
+			st.start()
+			info = st.info()
+		}
+		done <- err
+	}
+	if !st.account.lanes.add(laneKey{stream: st.Name()}, job{run: complete}) {
+		return nil, api.CodeTooManyRequests.Err()
+	}
+	if err := <-done; err != nil {
+		return nil, err
+	}
+	return info, nil
+}
+
+// abandonRestore deletes a stream that clients have never seen. If that fails, the next start tries again.
+func (st *stream) abandonRestore(reason error) {
+	log := st.account.service.log.With("account", st.Account(), "stream", st.Name())
+	log.Warn("The restore of a stream did not finish; the partial copy is deleted", "error", reason)
+	if err := st.remove(); err != nil {
+		log.Error("Cannot delete the partial copy of a stream", "error", err)
+	}
+}
+
+// chunkReceiver reads the chunks of an archive. It answers a chunk when it needs the next one, so that a failure
+// always has a request to answer.
+type chunkReceiver struct {
+	ctx    context.Context
+	local  *pubsub.Local
+	chunks chan *pubsub.Message
+	unread []byte
+	reply  string // of the current chunk
+	size   int64
+	err    error // io.EOF after the empty chunk
+}
+
+func (c *chunkReceiver) take(m *pubsub.Message) {
+	select {
+	case c.chunks <- m:
+	case <-c.ctx.Done():
+	}
+}
+
+func (c *chunkReceiver) Read(b []byte) (int, error) {
+	if len(c.unread) == 0 && c.err == nil {
+		c.err = c.next()
+	}
+	if c.err != nil {
+		return 0, c.err
+	}
+	n := copy(b, c.unread)
+	c.unread = c.unread[n:]
+	return n, nil
+}
+
+func (c *chunkReceiver) next() error {
+	timeout := firstChunkTimeout
+	if c.size > 0 {
+		if _, err := c.local.Publish(pubsub.Message{Subject: c.reply}); err != nil {
+			return errors.New("a chunk has no valid reply subject")
+		}
+		c.reply, timeout = "", nextChunkTimeout
+	}
+	select {
+	case m := <-c.chunks:
+		if c.unread, c.reply = m.Payload, m.Reply; len(c.unread) == 0 {
+			return io.EOF
+		}
+		c.size += int64(len(c.unread))
+		return nil
+	case <-c.ctx.Done():
+		return ErrStopped
+	case <-time.After(timeout):
+		return errors.New("the client has stopped sending")
+	}
+}
