@@ -65,7 +65,7 @@ func (c *client) flags() []cli.Flag {
 }
 
 // connect opens a connection. Commands that wait for messages set reconnect to survive a server failure.
-func (c *client) connect(name string, reconnect bool) (*nats.Conn, error) {
+func (c *client) connect(name string, reconnect bool, extra ...nats.Option) (*nats.Conn, error) {
 	options := []nats.Option{
 		nats.Name("shoal " + name),
 		nats.Timeout(c.timeout),
@@ -89,7 +89,7 @@ func (c *client) connect(name string, reconnect bool) (*nats.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	options = append(options, secure...)
+	options = slices.Concat(options, secure, extra)
 	nc, err := nats.Connect(c.servers, options...)
 	if err != nil {
 		return nil, c.connectError(err)

@@ -21,7 +21,7 @@ func streamCommand(std console.Streams) *cli.Command {
 		ArgsUsage:   "ACTION",
 		Usage:       "store messages in streams",
 		Description: "A stream stores the messages of its subjects in order. The server must run with -js.",
-		Subcommands: subcommands(std,
+		Subcommands: append(subcommands(std,
 			action{name: "ls", usage: "list the streams", json: true, run: listStreams},
 			streamAdd(),
 			streamEdit(),
@@ -33,7 +33,7 @@ func streamCommand(std console.Streams) *cli.Command {
 			action{name: "rmm", args: "STREAM SEQUENCE", usage: "delete one message", destructive: true, run: removeMessage},
 			streamPurge(),
 			action{name: "rm", args: "STREAM", usage: "delete a stream and its consumers", destructive: true, run: removeStream},
-		),
+		), streamImportCommand(std)),
 	}
 }
 
