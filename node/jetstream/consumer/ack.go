@@ -11,6 +11,9 @@ import (
 	"shoal/streams/api"
 )
 
+// maxUnconfirmed limits the confirmations that wait while the disk hangs. Further acknowledgements get none.
+const maxUnconfirmed = 1 << 18
+
 // executeAck executes a message to the reply subject of a delivery.
 func (t *turn) executeAck(e *event) {
 	if t.push == nil {
@@ -39,7 +42,7 @@ func (t *turn) executeAck(e *event) {
 		t.executePull(e.reply, body[len("+NXT"):])
 		confirm = false
 	}
-	if confirm && e.reply != "" {
+	if confirm && e.reply != "" && t.unconfirmed.Load() < maxUnconfirmed {
 		t.confirmations = append(t.confirmations, pubsub.Message{Subject: e.reply})
 	}
 }

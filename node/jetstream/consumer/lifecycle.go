@@ -150,10 +150,7 @@ func (t *turn) configure(config *api.ConsumerConfig, cursor *streams.Cursor) {
 		}
 	}
 	if config.MaxDeliver != old.MaxDeliver {
-		for e := range t.unacked.all() {
-			e.queued = false
-		}
-		t.overdue = nil
+		t.forgetOverdue()
 	}
 	if config.PriorityPolicy != api.PriorityPinnedClient {
 		t.pull.pin = nil

@@ -151,10 +151,11 @@ func (t *turn) finish(list *entries, e *entry) {
 // yet synced.
 func (t *turn) report(done func(streams.Result)) {
 	if len(t.confirmations) > 0 {
-		host, confirmations, then := t.account.host, t.confirmations, done
+		c, confirmations, then := t.Consumer, t.confirmations, done
+		c.unconfirmed.Add(int32(len(confirmations)))
 		done = func(r streams.Result) {
-			if r.Err == nil {
-				host.Send(confirmations...)
+			if c.unconfirmed.Add(-int32(len(confirmations))); r.Err == nil {
+				c.account.host.Send(confirmations...)
 			}
 			if then != nil {
 				then(r)

@@ -71,7 +71,7 @@ func (t *turn) admit(r *request) string {
 		if t.paused || unread == 0 && !t.hasOverdue() {
 			return statusNoMessages
 		}
-		if t.dropAbandoned(); unread+uint64(len(t.overdue)) <= uint64(t.pull.demand(math.MaxInt32)) {
+		if t.dropAbandoned(); unread+uint64(len(t.overdue)) <= uint64(t.demand(math.MaxInt32)) {
 			return statusRequestsPending
 		}
 	}
@@ -87,10 +87,19 @@ func (p *pullState) insert(r *request) {
 	p.waiting = slices.Insert(p.waiting, i, r)
 }
 
-// demand returns the number of messages that the requests ask for, up to limit.
-func (p *pullState) demand(limit int) (n int) {
-	for i := 0; i < len(p.waiting) && n < limit; i++ {
-		n += min(max(p.waiting[i].Batch, 1), limit-n)
+// demand returns the number of messages that the requests can take now, up to limit.
+func (t *turn) demand(limit int) (n int) {
+	var unread uint64
+	if t.config.PriorityPolicy == api.PriorityOverflow {
+		unread = t.unread()
+	}
+	for i := 0; i < len(t.pull.waiting) && n < limit; i++ {
+		r := t.pull.waiting[i]
+		if r.busy = r.busy && t.out.Reach(r.reply) == pubsub.ReachBusy; r.busy {
+			t.retryBusy()
+		} else if !t.isStandby(r, unread) {
+			n += min(max(r.Batch, 1), limit-n)
+		}
 	}
 	return n
 }
@@ -102,7 +111,7 @@ func (t *turn) servePull() {
 		return
 	}
 	t.checkRequests()
-	if t.deliver(p.demand(maxBatchMsgs)) {
+	if t.deliver(t.demand(maxBatchMsgs)) {
 		t.endRequests(func(r *request) bool {
 			end := r.NoWait && (r.served || r.Expires == 0)
 			if end {
@@ -176,7 +185,7 @@ func (t *turn) sendPulled(m *pubsub.Pushed, unread uint64) bool {
 
 // offer tries to send a message to one request.
 func (t *turn) offer(r *request, m pubsub.Pushed, unread uint64) (sent, ended bool) {
-	if t.isStandby(r, unread) {
+	if r.busy || t.isStandby(r, unread) {
 		return false, false
 	}
 	if r.readyAt != t.now {
@@ -184,6 +193,7 @@ func (t *turn) offer(r *request, m pubsub.Pushed, unread uint64) (sent, ended bo
 		case pubsub.ReachNone:
 			return false, true
 		case pubsub.ReachBusy:
+			r.busy = true
 			t.retryBusy()
 			return false, false
 		}

@@ -36,6 +36,9 @@ func (t *turn) await(e *entry, since instant) {
 
 // findOverdue queues the messages whose deadlines have passed, in the order of the deadlines.
 func (t *turn) findOverdue() {
+	if len(t.overdue) > 2*t.unacked.len() {
+		t.forgetOverdue() // most of the queue is outdated
+	}
 	if t.now < t.nextOverdue {
 		return
 	}
@@ -58,6 +61,14 @@ func (t *turn) findOverdue() {
 	if t.unacked.len() == 0 {
 		t.unacked, t.overdue = entries{}, nil // frees the memory of an idle consumer
 	}
+}
+
+// forgetOverdue empties the queue of redeliveries. findOverdue builds it again.
+func (p *position) forgetOverdue() {
+	for e := range p.unacked.all() {
+		e.queued = false
+	}
+	p.overdue, p.nextOverdue = nil, 0
 }
 
 // queueAgain queues a message for redelivery, or gives up on it at max_deliver.

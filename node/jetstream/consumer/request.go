@@ -28,6 +28,7 @@ type request struct {
 	reply                 string
 	isJSON                bool
 	served                bool // it has got a message
+	busy                  bool // the client had a backlog at the last attempt
 	deadline, heartbeatAt instant
 	readyAt               instant // the turn in which the client was last seen without a backlog
 }

@@ -15,13 +15,14 @@ import (
 // Consumer is a position in a stream, from which clients get messages. Its methods are safe for concurrent use, but
 // the caller runs Update, Store, Reset, Delete and Close one at a time.
 type Consumer struct {
-	account  *Account
-	stream   *streams.Stream
-	name     string
-	created  time.Time
-	current  atomic.Pointer[api.ConsumerConfig]
-	schedule schedule
-	inbox    inbox
+	account     *Account
+	stream      *streams.Stream
+	name        string
+	created     time.Time
+	current     atomic.Pointer[api.ConsumerConfig]
+	schedule    schedule
+	inbox       inbox
+	unconfirmed atomic.Int32 // confirmations that wait for a sync
 
 	mu              sync.Mutex // guards the rest; held during a turn, which may read the disk
 	started, closed bool
@@ -93,6 +94,7 @@ func (t *turn) run(c *Consumer, f func(*turn)) bool {
 	t.dropRemoved()
 	t.executeEvents()
 	f(t)
+	t.out.Flush()
 	t.report(nil)
 	t.setTimer()
 	return true
@@ -109,7 +111,7 @@ func (t *turn) serve() {
 	} else {
 		t.servePull()
 	}
-	if t.unacked.len() > 0 {
+	if cap(t.unacked.items) > 0 { // findOverdue also frees an empty list
 		t.wakeBy(t.nextOverdue)
 	}
 	if t.checkInactive() {
@@ -121,19 +123,19 @@ func (t *turn) serve() {
 // wakeBy asks for another turn, at the given time or earlier. That turn must ask again.
 func (t *turn) wakeBy(at instant) { t.wakeAt = min(t.wakeAt, at) }
 
-// setTimer only ever moves a running timer forward. An early turn is cheaper than a reset for each batch.
+// setTimer never postpones a running timer. An early turn is cheaper than a reset for each batch.
 func (t *turn) setTimer() {
 	switch {
 	case t.closed || t.wakeAt == never:
 	case t.wakeAt <= t.now:
 		t.Wake()
 	case t.timerAt <= t.now || t.wakeAt < t.timerAt:
-		t.timerAt = t.wakeAt
 		if d := time.Duration(t.wakeAt - t.account.pool.now()); t.timer == nil {
 			t.timer = time.AfterFunc(d, t.Consumer.Wake)
-		} else {
-			t.timer.Reset(d)
+		} else if t.timer.Reset(d) && t.timerAt <= t.now {
+			t.Wake() // it was about to fire
 		}
+		t.timerAt = t.wakeAt
 	}
 }
 
