@@ -1,6 +1,6 @@
 // Bench measures shoal and nats-server side by side on one machine and prints the ratios.
 //
-//	scripts/bench [--quick] [--only REGEXP] [--pairs N] [--json] [--shoal BIN] [--nats BIN]
+//	scripts/bench [--streams] [--quick] [--only REGEXP] [--pairs N] [--json] [--shoal BIN] [--nats BIN]
 //
 // Both servers run with default settings on free loopback ports. A small C program in the loadgen
 // directory generates the load over raw TCP. After one warm-up pair of runs, the servers alternate
@@ -14,6 +14,9 @@
 // The load generator publishes to the first node and subscribes on the others. It starts measuring
 // when probes on the benchmark subject reach all subscribers. announceOnce describes the row that
 // measures the propagation of subscriptions.
+//
+// With --streams the rows of streamrows.go run instead, each time on a new server with an empty store.
+// Package streamload generates their load.
 //
 // The exit status is 0 if all floors are met, 1 if the benchmark could not run, 2 for a usage
 // error, 3 if a floor was missed and 4 for a delivery fault.

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // tick is the unit of the CPU times in /proc; Linux fixes it for all
@@ -44,16 +46,26 @@ func readMachine(servers cluster) snapshot {
 	return s
 }
 
+// processCPU returns the CPU time of a process from its CPU clock, which is more precise than /proc.
+func processCPU(pid int) time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(int32(^pid<<3|2), &t) // the ID that clock_getcpuclockid(3) returns
+	return time.Duration(t.Nano())
+}
+
 func procFile(pid int, name string) string { return filepath.Join("/proc", strconv.Itoa(pid), name) }
 
 // peakRSS returns the peak resident memory of a process in KiB.
-func peakRSS(pid int) int64 {
+func peakRSS(pid int) int64 { return statusKiB(pid, "VmHWM:") }
+
+// statusKiB returns a size from the status file of a process.
+func statusKiB(pid int, key string) int64 {
 	text, err := os.ReadFile(procFile(pid, "status"))
 	if err != nil {
 		return 0
 	}
 	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) > 1 && f[0] == "VmHWM:" {
+		if f := strings.Fields(line); len(f) > 1 && f[0] == key {
 			kb, _ := strconv.ParseInt(f[1], 10, 64)
 			return kb
 		}

@@ -25,16 +25,18 @@ const (
 
 // options holds the command-line flags.
 type options struct {
-	quick  bool
-	json   bool
-	list   bool
-	only   *regexp.Regexp
-	pairs  int
-	procs  int
-	shoal  string
-	nats   string
-	before string
-	root   string
+	streams bool
+	alone   bool
+	quick   bool
+	json    bool
+	list    bool
+	only    *regexp.Regexp
+	pairs   int
+	procs   int
+	shoal   string
+	nats    string
+	before  string
+	root    string
 }
 
 // Lock the main goroutine to the main thread. It starts all children, and each child dies with the thread
@@ -68,6 +70,10 @@ others, and CPU and memory are totals for all nodes. "100k subscriptions
 announced" is the time from the start of a second node until its /routez counts
 all subscriptions of the first. One message per subscription verifies the count.
 
+--streams measures durable streams instead, against nats-server with its defaults
+and with sync_interval: always. The stores are in $TMPDIR, which must be on a
+real disk. With --quick each row runs once, on a tenth of the data.
+
 Exit status: 0 all floors met, 1 the benchmark could not run, 2 wrong usage,
 3 a floor was missed, 4 a server had a delivery fault.
 
@@ -77,11 +83,13 @@ func parseFlags(args []string) (options, error) {
 	var o options
 	var only string
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
+	fs.BoolVar(&o.streams, "streams", false, "measure the rows for streams, about four minutes")
+	fs.BoolVar(&o.alone, "alone", false, "with --streams: leave out nats-server, for profiling or with --before")
 	fs.BoolVar(&o.quick, "quick", false, "seven rows, three pairs, about two minutes")
 	fs.BoolVar(&o.json, "json", false, "one JSON line per row on stdout instead of the table")
 	fs.BoolVar(&o.list, "list", false, "print the names of the rows and exit")
 	fs.StringVar(&only, "only", "", "measure only the rows whose name matches this `regexp`")
-	fs.IntVar(&o.pairs, "pairs", 0, "counted pairs per row (5; 3 with --quick)")
+	fs.IntVar(&o.pairs, "pairs", 0, "counted pairs per row (5; 3 with --quick or --streams)")
 	fs.IntVar(&o.procs, "procs", runtime.NumCPU(), "GOMAXPROCS of every server")
 	fs.StringVar(&o.shoal, "shoal", "", "measure this shoal `binary` instead of building it")
 	fs.StringVar(&o.nats, "nats", "", "measure against this nats-server `binary` instead of building it")
@@ -102,7 +110,11 @@ func parseFlags(args []string) (options, error) {
 		return o, fmt.Errorf("--only: %w", err)
 	}
 	switch {
-	case o.pairs == 0 && o.quick:
+	case o.alone && !o.streams:
+		return o, errors.New("--alone needs --streams")
+	case o.pairs == 0 && o.quick && o.streams:
+		o.pairs = 1
+	case o.pairs == 0 && (o.quick || o.streams):
 		o.pairs = 3
 	case o.pairs == 0:
 		o.pairs = 5
@@ -117,14 +129,14 @@ func parseFlags(args []string) (options, error) {
 
 // run runs the benchmark and returns the exit status.
 func run(ctx context.Context, opts options) (int, error) {
-	rows := selectRows(opts)
+	rows, titles := selectRows(opts), rowNames(opts)
 	if opts.list {
-		for _, s := range rows {
-			fmt.Println(s.name)
+		for _, name := range titles {
+			fmt.Println(name)
 		}
 		return exitOK, nil
 	}
-	if len(rows) == 0 {
+	if len(titles) == 0 {
 		return exitUsage, errors.New("--only matches no row; --list names them")
 	}
 	if runtime.GOOS != "linux" {
@@ -148,6 +160,9 @@ func run(ctx context.Context, opts options) (int, error) {
 	}
 	if err := b.build(ctx, root); err != nil {
 		return exitFailed, err
+	}
+	if opts.streams {
+		return b.runStreams(ctx, root)
 	}
 	report := report{machine: describeMachine(root), opts: opts, versions: map[string]string{}}
 	for i, s := range rows {
@@ -179,11 +194,24 @@ func run(ctx context.Context, opts options) (int, error) {
 	return report.verdict()
 }
 
-// selectRows applies --quick and --only.
+// rowNames returns the names of the selected rows.
+func rowNames(opts options) (list []string) {
+	for _, s := range selectRows(opts) {
+		list = append(list, s.name)
+	}
+	if opts.streams {
+		for _, r := range selectStreamRows(opts) {
+			list = append(list, r.name)
+		}
+	}
+	return list
+}
+
+// selectRows returns the selected rows for core messaging.
 func selectRows(opts options) []scenario {
 	var rows []scenario
 	for _, s := range scenarios {
-		if (!opts.quick || s.quick) && (opts.only == nil || opts.only.MatchString(s.name)) {
+		if !opts.streams && (!opts.quick || s.quick) && (opts.only == nil || opts.only.MatchString(s.name)) {
 			rows = append(rows, s)
 		}
 	}

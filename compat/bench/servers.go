@@ -54,8 +54,10 @@ type launch struct {
 func (b *bench) build(ctx context.Context, root string) error {
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
-	if err := b.buildLoadgen(ctx); err != nil {
-		return err
+	if !b.opts.streams {
+		if err := b.buildLoadgen(ctx); err != nil {
+			return err
+		}
 	}
 	b.shoal, b.nats = b.opts.shoal, b.opts.nats
 	if b.nats == "" {
