@@ -217,7 +217,7 @@ func (s *session) download(ctx context.Context, store jetstream.ObjectStore, out
 	defer bar.erase()
 	_, err = io.Copy(out, bar.track("downloading", info.Size, func(p []byte) (int, error) {
 		n, err := object.Read(p)
-		if n == 0 && err == nil {
+		if errors.Is(err, os.ErrDeadlineExceeded) {
 			err = fmt.Errorf("the server sent no data for %s", s.timeout)
 		}
 		return n, err
