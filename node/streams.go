@@ -162,8 +162,8 @@ func (h *streamHost) compareClaims(ctx context.Context) (alone bool) {
 			theirs.Known = false
 		}
 		if theirs.Active && theirs.Known && theirs.beats(h.claim()) {
-			h.service.Stop(fmt.Errorf("%s has JetStream enabled too, and only one server of a cluster can store streams so far; "+
-				"enable it on just one of them, whose streams all clients can then use, and restart this server", p.Name))
+			h.service.Stop(fmt.Errorf("%s has JetStream enabled too, and %w; "+
+				"enable it on just one of them, whose streams all clients can then use, and restart this server", p.Name, jetstream.ErrOtherServer))
 			return false
 		}
 		alone = alone && !theirs.Active

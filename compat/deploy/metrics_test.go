@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"io"
 	"log/slog"
@@ -10,7 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/rulefmt"
@@ -153,7 +156,7 @@ func clusterMetrics(t *testing.T) metrics {
 		arguments := []string{"-a", "127.0.0.1", "-p", "-1", "-m", "-1", "-n", name, "--cluster", "nats://127.0.0.1:" + port,
 			"--tlscert", cert.CertFile, "--tlskey", cert.KeyFile}
 		if join != "" {
-			arguments = append(arguments, "--join", join)
+			arguments = append(arguments, "--join", join, "--store_dir", t.TempDir())
 		}
 		join = "127.0.0.1:" + port
 		servers[i], err = broker.Launch(broker.Shoal, "", arguments...)
@@ -165,6 +168,17 @@ func clusterMetrics(t *testing.T) metrics {
 		})
 		must(t, servers[i].WaitReady())
 	}
+	nc, err := nats.Connect("tls://"+servers[1].Addr, nats.Secure(&tls.Config{InsecureSkipVerify: true}), nats.Timeout(time.Minute))
+	must(t, err)
+	defer nc.Close()
+	js, err := nc.JetStream(nats.MaxWait(time.Minute))
+	must(t, err)
+	eventually(t, "there is a stream", func() bool {
+		_, err := js.AddStream(&nats.StreamConfig{Name: "S"})
+		return err == nil
+	})
+	_, err = js.AddConsumer("S", &nats.ConsumerConfig{Durable: "C"})
+	must(t, err)
 	var have metrics
 	eventually(t, "the servers know each other", func() bool {
 		have = scrape(t, servers[1].Monitor+"/metrics")

@@ -19,7 +19,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses clients"
-          description: "It has been starting, draining or leaving for five minutes. /healthz shows the reason."
+          description: "It has been starting, draining or leaving for five minutes, or its streams have failed. /healthz shows the reason."
 
       - alert: ShoalPeersMissing
         expr: |
@@ -170,3 +170,38 @@ groups:
         annotations:
           summary: "Servers of the cluster are configured differently"
           description: "shoal members --drift shows the differences."
+
+      - alert: ShoalStreamsUnavailable
+        expr: shoal_streams_available == 0 or shoal_store_stalled_seconds > 10
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} does not serve its streams"
+          description: "The disk hangs, the store has failed, or a peer has streams too. /healthz shows the reason."
+
+      - alert: ShoalStoreFull
+        expr: shoal_store_full == 1 or shoal_store_used_bytes > 0.9 * shoal_store_limit_bytes
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} runs out of space for streams"
+          description: "A full store refuses publishes. Free space, or purge or limit a stream; shoal stream ls shows their sizes."
+
+      - alert: ShoalStoreDamaged
+        expr: shoal_store_damaged_files > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has damaged stream files"
+          description: "Some messages cannot be read. The log names the files; restore them from a backup and check the disk."
+
+      - alert: ShoalConsumerBehind
+        expr: shoal_consumer_oldest_unacknowledged_seconds > 600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Consumer {{ $labels.consumer }} of {{ $labels.stream }} is {{ $value | humanizeDuration }} behind"
+          description: "The dashboard's page of streams shows whether it is stalled, too slow or catching up."

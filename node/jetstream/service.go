@@ -26,6 +26,8 @@ import (
 var (
 	ErrStarting = errors.New("the streams are starting")
 	ErrStopped  = errors.New("the streams have stopped")
+	// ErrOtherServer is wrapped by the reason of a host that leaves the streams to a peer.
+	ErrOtherServer = errors.New("only one server of a cluster can store streams so far")
 )
 
 // Host is the node that runs a [Service].
@@ -61,6 +63,7 @@ type Service struct {
 	accounts atomic.Pointer[map[string]*account]
 	refusers map[string]*pubsub.Local // for the accounts without streams
 
+	reporter       reporter
 	space          spaceLock
 	requests       requestCounts
 	fastBatches    atomic.Int64 // open in all accounts
@@ -78,6 +81,7 @@ func New(broker *pubsub.Broker, host Host, o Options) (*Service, error) {
 		broker:   broker,
 		host:     host,
 		log:      host.Logger(),
+		reporter: reporter{jobs: make(chan func())},
 		started:  make(chan struct{}),
 		reloads:  make(chan chan struct{}, 1),
 		refusers: make(map[string]*pubsub.Local),
@@ -156,6 +160,9 @@ func (s *Service) serve() error {
 	defer s.consumers.Close()
 	s.configure()
 	s.log.Info("Streams are stored in "+s.options().StoreDir, "streams", s.engine.Usage("").Streams)
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { s.reporter.run(s.running.Done()) })
 	close(s.started)
 	for {
 		select {

@@ -100,6 +100,9 @@ func (m *Monitor) account(a *node.AccountInfo) *Account {
 		NameTag:       a.Name,
 		Sublist:       &sublist,
 	}
+	if js := m.jetStream(); js != nil {
+		v.JetStream = js.Has(a.Name, "", "")
+	}
 	if a.Options == nil {
 		return v
 	}

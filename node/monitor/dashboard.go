@@ -51,16 +51,21 @@ func (h *Handler) dashboard(w http.ResponseWriter, r *http.Request) {
 	switch name := path.Base(r.URL.Path); name {
 	case "/":
 		http.ServeFileFS(w, r, dashboardFiles, "dashboard/index.html")
-	case "events", "connections":
+	case "streams":
+		http.ServeFileFS(w, r, dashboardFiles, "dashboard/streams.html")
+	case "events", "connections", "streams.json":
 		if !d.monitor.source.Started() {
 			http.Error(w, "the server is starting", http.StatusServiceUnavailable)
 			return
 		}
-		if name == "events" {
+		switch name {
+		case "events":
 			d.events(w, r)
-			return
+		case "connections":
+			d.connections(w, r)
+		default:
+			writeJSON(w, d.monitor.streamViews(r.Context(), r.URL.Query().Get("filter")))
 		}
-		d.connections(w, r)
 	default:
 		http.ServeFileFS(w, r, dashboardFiles, "dashboard/"+name)
 	}
@@ -182,7 +187,11 @@ func (d *dashboard) connections(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	body, err := json.Marshal(found)
+	writeJSON(w, found)
+}
+
+func writeJSON(w http.ResponseWriter, v any) {
+	body, err := json.Marshal(v)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

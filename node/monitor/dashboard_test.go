@@ -28,10 +28,13 @@ func TestDashboardFiles(t *testing.T) {
 	url, _ := serveDashboard(t)
 	size := 0
 	for path, kind := range map[string]string{
-		"/":                    "text/html",
-		"/dashboard/app.js":    "text/javascript",
-		"/dashboard/style.css": "text/css",
-		"/dashboard/icon.svg":  "image/svg+xml",
+		"/":                     "text/html",
+		"/streams":              "text/html",
+		"/dashboard/common.js":  "text/javascript",
+		"/dashboard/streams.js": "text/javascript",
+		"/dashboard/app.js":     "text/javascript",
+		"/dashboard/style.css":  "text/css",
+		"/dashboard/icon.svg":   "image/svg+xml",
 	} {
 		r, err := http.Get(url + path)
 		if err != nil {

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"encoding/json"
+	"errors"
 	"net"
 	"net/http"
 )
@@ -11,30 +12,34 @@ type endpoint func(h *Handler, w http.ResponseWriter, r *http.Request)
 
 // endpoints maps paths to their handlers.
 var endpoints = map[string]endpoint{
-	"/":                      (*Handler).dashboard,
-	"/accountz":              jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Accountz(q.accountz()) }),
-	"/accstatz":              jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.AccountStatz(q.accountStatz()), nil }),
-	"/clusterz":              jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Clusterz(), nil }),
-	"/connz":                 jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Connz(q.connz()) }),
-	"/dashboard/app.js":      (*Handler).dashboard,
-	"/dashboard/connections": (*Handler).dashboard,
-	"/dashboard/events":      (*Handler).dashboard,
-	"/dashboard/icon.svg":    (*Handler).dashboard,
-	"/dashboard/style.css":   (*Handler).dashboard,
-	"/debug/vars":            jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Expvarz(), nil }),
-	"/expvarz":               jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Expvarz(), nil }),
-	"/gatewayz":              jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Gatewayz(), nil }),
-	"/healthz":               (*Handler).healthz,
-	"/ipqueuesz":             jsonEndpoint(func(*Monitor, *query) (any, error) { return struct{}{}, nil }),
-	"/jsz":                   jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Jsz(), nil }),
-	"/leafz":                 jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Leafz(), nil }),
-	"/metrics":               (*Handler).metrics,
-	"/raftz":                 (*Handler).raftz,
-	"/routez":                jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Routez(q.routez()), nil }),
-	"/stacksz":               (*Handler).stacksz,
-	"/subscriptionsz":        jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Subsz(q.subsz()) }),
-	"/subsz":                 jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Subsz(q.subsz()) }),
-	"/varz":                  jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Varz(), nil }),
+	"/":                       (*Handler).dashboard,
+	"/accountz":               jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Accountz(q.accountz()) }),
+	"/accstatz":               jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.AccountStatz(q.accountStatz()), nil }),
+	"/clusterz":               jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Clusterz(), nil }),
+	"/connz":                  jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Connz(q.connz()) }),
+	"/dashboard/app.js":       (*Handler).dashboard,
+	"/dashboard/common.js":    (*Handler).dashboard,
+	"/dashboard/connections":  (*Handler).dashboard,
+	"/dashboard/events":       (*Handler).dashboard,
+	"/dashboard/icon.svg":     (*Handler).dashboard,
+	"/dashboard/streams.js":   (*Handler).dashboard,
+	"/dashboard/streams.json": (*Handler).dashboard,
+	"/dashboard/style.css":    (*Handler).dashboard,
+	"/debug/vars":             jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Expvarz(), nil }),
+	"/expvarz":                jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Expvarz(), nil }),
+	"/gatewayz":               jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Gatewayz(), nil }),
+	"/healthz":                (*Handler).healthz,
+	"/ipqueuesz":              jsonEndpoint(func(*Monitor, *query) (any, error) { return struct{}{}, nil }),
+	"/jsz":                    jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Jsz(q.jsz()) }),
+	"/leafz":                  jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Leafz(), nil }),
+	"/metrics":                (*Handler).metrics,
+	"/raftz":                  (*Handler).raftz,
+	"/routez":                 jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Routez(q.routez()), nil }),
+	"/stacksz":                (*Handler).stacksz,
+	"/streams":                (*Handler).dashboard,
+	"/subscriptionsz":         jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Subsz(q.subsz()) }),
+	"/subsz":                  jsonEndpoint(func(m *Monitor, q *query) (any, error) { return m.Subsz(q.subsz()) }),
+	"/varz":                   jsonEndpoint(func(m *Monitor, _ *query) (any, error) { return m.Varz(), nil }),
 }
 
 // Handler serves the reports of a [Monitor] over HTTP.
@@ -75,6 +80,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serve(h, w, r)
 }
 
+// unavailable marks an error that is not the fault of the request.
+type unavailable struct{ error }
+
 // jsonEndpoint returns an endpoint that calls build with the request's parameters and sends the result as
 // JSON.
 func jsonEndpoint(build func(*Monitor, *query) (any, error)) endpoint {
@@ -92,6 +100,9 @@ func jsonEndpoint(build func(*Monitor, *query) (any, error)) endpoint {
 			}
 			if err != nil {
 				status, body = http.StatusBadRequest, []byte(err.Error())
+			}
+			if errors.As(err, new(unavailable)) {
+				status = http.StatusServiceUnavailable
 			}
 		})
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -13,10 +14,10 @@ type HealthzOptions struct {
 	// Alive checks only that the process responds, so a lame duck passes too. Its JSON name is the parameter
 	// that liveness probes of NATS servers use to avoid needless restarts.
 	Alive bool `json:"js-enabled-only,omitempty"`
-	// ServerOnly and MetaOnly limit the checks of streams. They have no effect, because there are no streams.
+	// ServerOnly skips all checks of streams, and MetaOnly skips those of the next three fields.
 	ServerOnly bool `json:"js-server-only,omitempty"`
 	MetaOnly   bool `json:"js-meta-only,omitempty"`
-	// Account, Stream and Consumer name further objects to check. These checks always pass.
+	// Account, Stream and Consumer must exist if the server stores streams.
 	Account  string `json:"account,omitempty"`
 	Stream   string `json:"stream,omitempty"`
 	Consumer string `json:"consumer,omitempty"`
@@ -38,8 +39,11 @@ type Healthz struct {
 
 // HealthError describes a failed check.
 type HealthError struct {
-	Type  string `json:"type"`
-	Error string `json:"error,omitempty"`
+	Type     string `json:"type"`
+	Account  string `json:"account,omitempty"`
+	Stream   string `json:"stream,omitempty"`
+	Consumer string `json:"consumer,omitempty"`
+	Error    string `json:"error,omitempty"`
 }
 
 // Healthz reports whether the node is ready for clients.
@@ -59,19 +63,25 @@ func (m *Monitor) Healthz(o HealthzOptions) Healthz {
 			err = m.checkPeers(o.MinPeers)
 		}
 	}
-	if err == nil {
+	var failed *HealthError
+	if err != nil {
+		failed = &HealthError{Type: kind, Error: err.Error()}
+	} else if !o.Alive {
+		code, failed = m.checkStreams(&o)
+	}
+	if failed == nil {
 		z := Healthz{Status: "ok", StatusCode: http.StatusOK}
 		if !o.Alive {
 			z.Warning = strings.Join(m.warnings(), "; ")
 		}
 		return z
 	}
-	z := Healthz{Status: "unavailable", StatusCode: code, Error: err.Error()}
-	if code == http.StatusBadRequest {
+	z := Healthz{Status: "unavailable", StatusCode: code, Error: failed.Error}
+	if code == http.StatusBadRequest || code == http.StatusNotFound && o.Details {
 		z.Status = "error"
 	}
 	if o.Details {
-		z.Error, z.Errors = "", []HealthError{{kind, err.Error()}}
+		z.Error, z.Errors = "", []HealthError{*failed}
 	}
 	return z
 }
@@ -82,7 +92,7 @@ func (m *Monitor) warnings() (texts []string) {
 	if reason := n.Alone(); reason != "" {
 		texts = append(texts, "the server is alone: "+reason)
 	}
-	for _, w := range n.Warnings() {
+	for _, w := range slices.Concat(n.Warnings(), m.storeWarnings()) {
 		texts = append(texts, w.Text)
 	}
 	return texts

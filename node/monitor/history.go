@@ -56,6 +56,7 @@ func (m *Monitor) StartSampling() (stop func()) {
 				return
 			case now := <-tick.C:
 				m.history.record(n, now)
+				m.streamRates.forget(now)
 			}
 		}
 	})

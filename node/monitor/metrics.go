@@ -88,6 +88,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s.accounts(n)
 	s.routes(n)
 	s.gossip(n)
+	s.jetStream(n.JetStream())
 }
 
 // samples emits the metrics of one scrape.

@@ -30,8 +30,9 @@ type Monitor struct {
 	cpu      *cpuSampler
 	requests map[string]*atomic.Int64 // request counters by path, shared by all Handlers
 
-	history   history
-	dashboard dashboard
+	history     history
+	streamRates streamRates
+	dashboard   dashboard
 }
 
 // New returns a monitor of source. From now on, the node sends its statistics to peers that show the whole
@@ -44,6 +45,7 @@ func New(source Source) *Monitor {
 	}
 	source.Node().Answer(statsRequest, m.answerStats)
 	source.Node().Answer(connectionsRequest, m.answerConnections)
+	source.Node().Answer(streamsRequest, m.answerStreams)
 	return m
 }
 

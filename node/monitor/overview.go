@@ -106,7 +106,7 @@ func (m *Monitor) serverStats(ctx context.Context, q statsQuery) (*ServerStats, 
 		Subjects:      m.history.watchSubjects(time.Now()),
 		Alone:         n.Alone(),
 		Slow:          m.slowClients(),
-		Warnings:      n.Warnings(),
+		Warnings:      slices.Concat(n.Warnings(), m.storeWarnings()),
 	}
 	for _, u := range n.Unreached() {
 		f.Unreached = append(f.Unreached, u.Addr)

@@ -106,6 +106,20 @@ func (q *query) accountStatz() AccountStatzOptions {
 	return AccountStatzOptions{IncludeUnused: q.flag("unused")}
 }
 
+func (q *query) jsz() JszOptions {
+	return JszOptions{
+		Account:         q.text("acc"),
+		Accounts:        q.flag("accounts"),
+		Streams:         q.flag("streams"),
+		Consumers:       q.flag("consumers"),
+		DirectConsumers: q.flag("direct-consumers"),
+		Config:          q.flag("config"),
+		Raft:            q.flag("raft"),
+		Offset:          q.number("offset"),
+		Limit:           q.number("limit"),
+	}
+}
+
 func (q *query) healthz() HealthzOptions {
 	return HealthzOptions{
 		Alive:      q.flag("js-enabled") || q.flag("js-enabled-only"),

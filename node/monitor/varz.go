@@ -42,11 +42,11 @@ type Varz struct {
 	Cluster          ClusterVarz   `json:"cluster"` // empty for a standalone node
 
 	// Unsupported features appear as empty objects, because tools expect the keys.
-	Gateway   struct{} `json:"gateway"`
-	Leaf      struct{} `json:"leaf"`
-	MQTT      struct{} `json:"mqtt"`
-	JetStream struct{} `json:"jetstream"`
+	Gateway struct{} `json:"gateway"`
+	Leaf    struct{} `json:"leaf"`
+	MQTT    struct{} `json:"mqtt"`
 
+	JetStream JetStreamVarz `json:"jetstream"`
 	WebSocket WebSocketVarz `json:"websocket"` // empty if WebSocket is disabled
 
 	TLSTimeout       float64           `json:"tls_timeout"` // seconds
@@ -135,6 +135,7 @@ func (m *Monitor) Varz() Varz {
 		TLSTimeout:       tlsTimeout(opts.TLS),
 		WriteDeadline:    opts.WriteDeadline,
 		Cluster:          m.cluster(n, &opts),
+		JetStream:        jetStreamVarz(m.jetStream()),
 		WebSocket:        webSocket(opts.WebSocket),
 		Now:              now,
 		Cores:            runtime.NumCPU(),

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -25,8 +24,9 @@ var accountEndpoints = map[string]endpoint{
 		return s.monitor.Connz(o)
 	}),
 	"LEAFZ": newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Leafz(), nil }),
-	"JSZ": newEndpoint(func(*Service, *request, struct{}) (any, error) {
-		return nil, errors.New("this server has no JetStream")
+	"JSZ": newEndpoint(func(s *Service, r *request, o monitor.JszOptions) (any, error) {
+		o.Account = r.account
+		return s.monitor.AccountJsz(o)
 	}),
 	"INFO": newEndpoint(func(s *Service, r *request, _ struct{}) (any, error) {
 		z, err := s.monitor.Accountz(monitor.AccountzOptions{Account: r.account})

@@ -77,7 +77,8 @@ func (f *filter) matches(s *Service) bool {
 			return false
 		}
 	}
-	return f.Domain == "" && compare(s.node.Name(), f.Name) && compare(opts.Host, f.Host) && compare(s.cluster(), f.Cluster)
+	return (f.Domain == "" || f.Domain == opts.JetStream.Domain) &&
+		compare(s.node.Name(), f.Name) && compare(opts.Host, f.Host) && compare(s.cluster(), f.Cluster)
 }
 
 // response is the envelope of most responses.

@@ -20,12 +20,12 @@ var serverEndpoints = map[string]endpoint{
 	"GATEWAYZ": newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Gatewayz(), nil }),
 	"LEAFZ":    newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Leafz(), nil }),
 	"ACCOUNTZ": newEndpoint(func(s *Service, _ *request, o monitor.AccountzOptions) (any, error) { return s.monitor.Accountz(o) }),
-	"JSZ":      newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Jsz(), nil }),
+	"JSZ":      newEndpoint(func(s *Service, _ *request, o monitor.JszOptions) (any, error) { return s.monitor.Jsz(o) }),
 	"HEALTHZ": newEndpoint(func(s *Service, _ *request, o monitor.HealthzOptions) (any, error) {
 		return s.monitor.Healthz(o), nil
 	}),
 	"EXPVARZ": newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Expvarz(), nil }),
-	// shoal has neither these internal queues nor Raft groups.
+	// shoal has neither these internal queues nor replicated streams.
 	"IPQUEUESZ": newEndpoint(func(*Service, *request, struct{}) (any, error) { return struct{}{}, nil }),
 	"RAFTZ":     newEndpoint(func(*Service, *request, struct{}) (any, error) { return struct{}{}, nil }),
 
@@ -115,6 +115,8 @@ type statsz struct {
 	ActiveServers       int             `json:"active_servers,omitempty"` // this server and its connected peers
 	MemLimit            int64           `json:"gomemlimit,omitempty"`
 	MaxProcs            int             `json:"gomaxprocs,omitempty"`
+
+	JetStream monitor.JetStreamVarz `json:"jetstream,omitzero"`
 }
 
 // routeStat is the traffic of a route.
@@ -146,7 +148,9 @@ func (s *Service) statsz() *statsz {
 		ActiveServers:       v.Remotes + 1,
 		MemLimit:            v.MemLimit,
 		MaxProcs:            v.MaxProcs,
+		JetStream:           v.JetStream,
 	}
+	z.JetStream.Config.StoreDir = ""
 	if v.SlowConsumers > 0 {
 		z.SlowByKind = &v.SlowByKind
 	}

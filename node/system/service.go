@@ -58,11 +58,12 @@ type server struct {
 	Host      string            `json:"host"`
 	ID        string            `json:"id"`
 	Cluster   string            `json:"cluster,omitempty"`
+	Domain    string            `json:"domain,omitempty"`
 	Version   string            `json:"ver"` // the compatible nats-server version, which tools compare
 	Tags      []string          `json:"tags,omitempty"`
 	Metadata  map[string]string `json:"metadata,omitempty"`
 	JetStream bool              `json:"jetstream"`
-	Flags     uint64            `json:"flags"` // always 0: shoal has none of these features
+	Flags     uint64            `json:"flags"` // 1 with JetStream; shoal has none of the other features
 	Seq       uint64            `json:"seq"`   // increases with each message
 	Time      time.Time         `json:"time"`
 }
@@ -71,17 +72,22 @@ type server struct {
 // that messages are sent in sequence order.
 func (s *Service) self() server {
 	opts := s.node.Options()
-	return server{
+	self := server{
 		Name:     s.node.Name(),
 		Host:     opts.Host,
 		ID:       s.node.ID(),
 		Cluster:  s.cluster(),
+		Domain:   opts.JetStream.Domain,
 		Version:  node.ProtocolVersion,
 		Tags:     opts.Tags,
 		Metadata: opts.Metadata,
 		Seq:      s.seq.Add(1),
 		Time:     time.Now().UTC(),
 	}
+	if js := s.node.JetStream(); js != nil && js.Err() == nil {
+		self.JetStream, self.Flags = true, 1
+	}
+	return self
 }
 
 // cluster returns the cluster name, or "" for a standalone node.

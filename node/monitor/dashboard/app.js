@@ -1,8 +1,7 @@
-// The dashboard shows the overview that the server sends once a second as a server-sent event. Clients choose
-// their names and subjects, so all data is inserted as text, never as markup.
+// The dashboard shows the overview that the server sends once a second as a server-sent event.
 
-const byID = id => document.getElementById(id);
-const svgNamespace = "http://www.w3.org/2000/svg";
+import { ago, byID, bytes, count, element, fill, rtt, setLive, shortKey, sum, svgElement } from "./common.js";
+
 const slot = 5000; // milliseconds between two samples
 const slots = 120;
 
@@ -14,27 +13,9 @@ let focused = ""; // ID of the server whose routes are highlighted
 let redrawing = false;
 let domain = ""; // domain suffix that all server names share; it is not displayed
 
-const shorten = (n, units, base) => {
-  let i = 0;
-  while (Math.abs(n) >= base && i < units.length - 1) { n /= base; i++; }
-  if (i === 0) return (Math.abs(n) < 100 ? Math.round(n * 10) / 10 : Math.round(n)) + units[i];
-  return Number(n.toPrecision(3)) + units[i];
-};
-const count = n => shorten(n || 0, ["", "k", "M", "G", "T"], 1000);
-const bytes = n => shorten(n || 0, [" B", " KiB", " MiB", " GiB", " TiB"], 1024);
-const rtt = ms => !ms ? "" : ms < 1 ? Math.round(ms * 1000) + " µs" : ms < 999.5 ? ms.toPrecision(3) + " ms" : (ms / 1000).toFixed(1) + " s";
-const ago = ms => {
-  const s = Math.max(0, Math.round(ms / 1000));
-  if (s < 120) return s + " s";
-  if (s < 7200) return Math.round(s / 60) + " min";
-  if (s < 172800) return Math.round(s / 3600) + " h";
-  return Math.round(s / 86400) + " d";
-};
-
 // addressOf returns the address of a client, or "" if it is unknown.
 const addressOf = c => !c.ip ? "" : (c.ip.includes(":") ? `[${c.ip}]` : c.ip) + ":" + c.port;
 
-const sum = (list, of) => list.reduce((n, x) => n + of(x), 0);
 const last = s => s.figures?.samples?.at(-1);
 const hasLeft = s => s.liveness === "left";
 
@@ -57,9 +38,6 @@ function disambiguate({ servers, degraded }) {
   for (const p of degraded) [p.fromName, p.toName] = [names.get(p.from) ?? p.from, names.get(p.to) ?? p.to];
 }
 
-// shortKey abbreviates the key of a user or an account. It returns other text unchanged.
-const shortKey = text => /^[A-Z][A-Z2-7]{55}$/.test(text) ? text.slice(0, 8) + "…" : text;
-
 const shortName = name => domain && name.endsWith(domain) ? name.slice(0, -domain.length) : name;
 
 // nameCell returns the table cell for a server name. A long name wraps, to leave space for the other columns.
@@ -77,36 +55,6 @@ function stateOf(s) {
   if (s.state && s.state !== "active") return ["away", s.state];
   if (s.silent) return ["silent", "no answer"];
   return ["ok", "alive"];
-}
-
-// element makes an HTML element with text and attributes.
-function element(name, text = "", attributes = {}) {
-  const e = document.createElement(name);
-  if (text !== "") e.textContent = text;
-  for (const [k, v] of Object.entries(attributes)) e.setAttribute(k, v);
-  return e;
-}
-
-function svgElement(name, attributes = {}, text = "") {
-  const e = document.createElementNS(svgNamespace, name);
-  for (const [k, v] of Object.entries(attributes)) e.setAttribute(k, v);
-  if (text !== "") e.textContent = text;
-  return e;
-}
-
-// fill replaces the rows of a table. A cell is a text, or [text, class].
-function fill(table, rows) {
-  table.tBodies[0].replaceChildren(...rows.map(cells => {
-    const row = element("tr");
-    for (const cell of cells) {
-      const [text, kind] = Array.isArray(cell) ? cell : [cell, ""];
-      row.append(element("td", text, kind ? { class: kind } : {}));
-    }
-    return row;
-  }));
-  const none = byID(table.id + "-none");
-  if (none) none.hidden = rows.length > 0;
-  table.parentElement.hidden = rows.length === 0 && none !== null;
 }
 
 // recordSamples adds the samples of an overview to the history.
@@ -498,15 +446,7 @@ async function fetchConnections() {
 
 // The page marks stale data, so that it does not look current.
 let lastEvent = performance.now(); // time of the last event or reconnect
-let updatedAt = ""; // time of day of the displayed data
 let events = null;
-
-function setLive(on) {
-  const text = on ? "live" : "this server does not answer" + (updatedAt && ", showing data from " + updatedAt);
-  if (byID("live").textContent !== text) byID("live").textContent = text;
-  document.body.classList.toggle("live", on);
-  document.body.classList.toggle("stale", !on);
-}
 
 function listen() {
   events?.close();
@@ -515,7 +455,6 @@ function listen() {
   current.addEventListener("overview", e => {
     const first = overview === null;
     lastEvent = performance.now();
-    updatedAt = new Date().toLocaleTimeString();
     overview = JSON.parse(e.data);
     overview.servers.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
     disambiguate(overview);
