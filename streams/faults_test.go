@@ -116,7 +116,6 @@ func TestUnusableFiles(t *testing.T) {
 			if after := c.names(); slices.ContainsFunc(before, func(name string) bool { return !slices.Contains(after, name) }) {
 				t.Errorf("%s %s: the files %v became %v", fault, name, before, after)
 			}
-			t.Log(err)
 		}
 		for _, name := range []string{"journal", fileID{1, dataFile}.name(), fileID{1, indexFile}.name(), fileID{1, checkpointFile}.name()} {
 			data := r.disk.Bytes(name)
