@@ -44,7 +44,7 @@ func Dial(ctx context.Context, addr string) (*Conn, error) {
 	c := &Conn{socket: socket, inbox: "_INBOX." + rand.Text()[:12] + "."}
 	c.stop = context.AfterFunc(ctx, func() { socket.Close() })
 	c.in = bufio.NewReaderSize(flushingReader{c}, bufferSize)
-	c.out = fmt.Appendf(nil, `CONNECT {"verbose":false,"headers":true,"no_responders":true}`+"\r\nSUB %s* 1\r\n", c.inbox)
+	c.out = fmt.Appendf(nil, `CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true}`+"\r\nSUB %s* 1\r\n", c.inbox)
 	return c, nil
 }
 
