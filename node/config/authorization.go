@@ -8,7 +8,9 @@ import (
 )
 
 // secret stores a password or a token. Errors never contain its value.
-func (b *block) secret(to *string, names ...string) {
+func (b *block) secret(to *string, names ...string) { b.readSecret(to, false, names...) }
+
+func (b *block) readSecret(to *string, mayBeEmpty bool, names ...string) {
 	v := b.take(names...)
 	if v == nil {
 		return
@@ -17,7 +19,7 @@ func (b *block) secret(to *string, names ...string) {
 	if !ok {
 		return
 	}
-	if text == "" {
+	if text == "" && !mayBeEmpty {
 		b.fail(v.at, names[0], "is empty")
 	}
 	if err := auth.CheckSecret(text); err != nil {
@@ -129,7 +131,7 @@ func (b *block) users(s *Settings, account string, defaults *auth.Permissions) {
 func (b *block) user(account string) auth.User {
 	u := auth.User{Account: account}
 	b.text(&u.Name, "user", "username")
-	b.secret(&u.Password, "password", "pass")
+	b.readSecret(&u.Password, true, "password", "pass") // checkPasswords decides which users need one
 	b.text(&u.NKey, "nkey")
 	b.unsupported("trusted proxies", "proxy_required")
 	u.ConnectionTypes, _ = b.texts("allowed_connection_types", "connection_types", "clients")

@@ -320,6 +320,10 @@ func TestLoad(t *testing.T) {
 	}
 }
 
+func TestGuestWithEmptyPassword(t *testing.T) {
+	load(t, "authorization { users: [ {user: guest, password: ''} ] }\nno_auth_user: guest")
+}
+
 func TestIncludes(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{

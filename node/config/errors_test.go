@@ -66,6 +66,7 @@ func TestErrors(t *testing.T) {
 		{"authorization { users: [ {user: u, password: p} ] }\nno_auth_user: x", `2:1: no_auth_user: there is no user "x"`},
 		{"authorization { users: [ {user: alice, password: p} ] }\nno_auth_user: alic", `2:1: no_auth_user: there is no user "alic", did you mean alice?`},
 		{"websocket { port: 1, no_auth_user: alic }\nauthorization { users: [ {user: alice, password: p} ] }", `there is no user "alic", did you mean alice?`},
+		{"authorization { users: [ {user: u, password: ''} ] }", `1:27: user "u" has no password`},
 		{"authorization { users: [ {user: u}, {user: guest} ] }\nno_auth_user: guest", `1:27: user "u" has no password`},
 		{"accounts { A { users: [ {user: u, password: p} ] } }\nauthorization { user: a, password: s3cret }", "2:1: authorization: there is a single user and a list of users"},
 		{"accounts { $G {} }", `1:12: accounts: "$G" is the global account`},
