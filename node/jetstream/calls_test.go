@@ -109,3 +109,9 @@ func FuzzRequest(f *testing.F) {
 		check(t, err)
 	})
 }
+
+func TestBucketWriteIsNotACall(t *testing.T) {
+	c := startServer(t).connect("")
+	c.call("$KV.bucket.key", "value")
+	c.call("INFO", "", "account_info_response")
+}

@@ -30,6 +30,11 @@ type request struct {
 
 // takeRequest copies a request into its lane. It runs in the intake.
 func (a *account) takeRequest(op *wire.Op) {
+	if bytes.HasPrefix(op.Subject, []byte(apiPrefix+"$")) {
+		// This is a write to a bucket from an account that imports the API as "p.>" and the buckets as "p.$KV.>".
+		// It matches both imports, and an error would arrive before the stream's acknowledgement.
+		return
+	}
 	data := bytes.Clone(op.Payload)
 	r := &request{account: a, subject: string(op.Subject), reply: string(op.Reply), header: data[:op.HeaderLen], body: data[op.HeaderLen:]}
 	size := len(r.subject) + len(r.reply) + len(data)

@@ -36,6 +36,8 @@ type Host interface {
 	Name() string
 	// ID returns the server ID.
 	ID() string
+	// ClusterName returns the name of the server's cluster, or "" if it is not in one.
+	ClusterName() string
 	// Logger returns the server's log.
 	Logger() *slog.Logger
 	// Accounts returns the configured accounts and the name of the system account.
@@ -290,7 +292,9 @@ func (s *Service) Options() Options {
 	return o
 }
 
-func (s *Service) cluster() *api.ClusterInfo { return &api.ClusterInfo{Leader: s.host.Name()} }
+func (s *Service) cluster() *api.ClusterInfo {
+	return &api.ClusterInfo{Name: s.host.ClusterName(), Leader: s.host.Name()}
+}
 
 func (s *Service) apiStats() api.APIStats { return s.requests.stats() }
 

@@ -113,3 +113,22 @@ func (r *request) checkIdentity(st *stream) *api.Error {
 	}
 	return nil
 }
+
+// alternates lists the stream and its mirrors. It returns nil without mirrors, and outside of a cluster.
+func (st *stream) alternates() []api.Alternate {
+	s := st.account.service
+	own := api.Alternate{Name: st.Name(), Domain: s.options().Domain, Cluster: s.host.ClusterName()}
+	if own.Cluster == "" {
+		return nil
+	}
+	list := []api.Alternate{own}
+	for _, other := range st.account.copyingStreams() {
+		if m := other.Config().Mirror; m != nil && m.Name == own.Name && m.External == nil {
+			list = append(list, api.Alternate{Name: other.Name(), Domain: own.Domain, Cluster: own.Cluster})
+		}
+	}
+	if len(list) == 1 {
+		return nil
+	}
+	return list
+}

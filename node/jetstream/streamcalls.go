@@ -117,6 +117,7 @@ func streamInfo(r *request) (any, *api.Error) {
 		api.Page
 		*api.StreamInfo
 	}{StreamInfo: st.info()}
+	info.Alternates = st.alternates()
 	if body.DeletedDetails {
 		var err error
 		if info.State.Deleted, err = st.Deleted(maxDeleted); err != nil {

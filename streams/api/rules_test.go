@@ -17,6 +17,7 @@ import (
 var existing = map[string]*StreamConfig{
 	"O": {Name: "O", Subjects: []string{"o.>"}, MaxMsgSize: 100, AllowDirect: true},
 	"Y": {Name: "Y", Sources: []*Source{{Name: "S", FilterSubject: "a"}}},
+	"M": {Name: "M", Mirror: &Source{Name: "O"}},
 	"W": {Name: "W", Retention: RetentionWorkQueue},
 	"L": {Name: "L", ConsumerLimits: ConsumerLimits{MaxAckPending: 5, InactiveThreshold: 9 * time.Second}},
 }

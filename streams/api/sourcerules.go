@@ -115,7 +115,7 @@ func (c *StreamConfig) PrepareOrigins(lookup func(name string) *StreamConfig, pe
 		}
 		r.refuse(tooSmall, CodeSourceMsgSize)
 	}
-	r.invalid(c.hasCycle(lookup), "detected cycle")
+	r.invalid(c.hasCycle(lookup) || c.copiesTwice(lookup), "detected cycle")
 	return r.err
 }
 
@@ -137,6 +137,23 @@ func (c *StreamConfig) hasCycle(lookup func(name string) *StreamConfig) bool {
 				queue = append(queue, origin)
 			}
 		}
+	}
+	return false
+}
+
+// copiesTwice reports whether c lists a whole stream as a source, and later a mirror of it. nats-server calls that
+// a cycle. It accepts the opposite order, so such streams exist and must stay valid.
+func (c *StreamConfig) copiesTwice(lookup func(name string) *StreamConfig) bool {
+	listed := make(map[string]bool)
+	for _, s := range c.Sources {
+		origin := lookup(s.Name)
+		if origin == nil || s.External != nil || s.filters()[0] != ">" {
+			continue
+		}
+		if m := origin.Mirror; m != nil && m.External == nil && listed[m.Name] {
+			return true
+		}
+		listed[s.Name] = true
 	}
 	return false
 }

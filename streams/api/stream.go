@@ -110,14 +110,22 @@ type StreamState struct {
 
 // StreamInfo describes a stream.
 type StreamInfo struct {
-	Config    StreamConfig  `json:"config"`
-	Created   time.Time     `json:"created"`
-	State     StreamState   `json:"state"`
-	Domain    string        `json:"domain,omitempty"`
-	Cluster   *ClusterInfo  `json:"cluster,omitempty"`
-	Mirror    *SourceInfo   `json:"mirror,omitempty"`
-	Sources   []*SourceInfo `json:"sources,omitempty"`
-	Timestamp time.Time     `json:"ts"`
+	Config     StreamConfig  `json:"config"`
+	Created    time.Time     `json:"created"`
+	State      StreamState   `json:"state"`
+	Domain     string        `json:"domain,omitempty"`
+	Cluster    *ClusterInfo  `json:"cluster,omitempty"`
+	Mirror     *SourceInfo   `json:"mirror,omitempty"`
+	Sources    []*SourceInfo `json:"sources,omitempty"`
+	Alternates []Alternate   `json:"alternates,omitempty"`
+	Timestamp  time.Time     `json:"ts"`
+}
+
+// Alternate names a stream from which a client can read the same messages.
+type Alternate struct {
+	Name    string `json:"name"`
+	Domain  string `json:"domain,omitempty"`
+	Cluster string `json:"cluster"`
 }
 
 // ClusterInfo names the node that leads a stream or consumer.
