@@ -54,7 +54,11 @@ func (f *fence) pauseConsumers(note func(format string, args ...any)) error {
 	if len(list) == 0 {
 		return err
 	}
-	if list[0].Config.Metadata["_nats.level"] == "" { // a server before 2.11 would not answer
+	var account struct{ API struct{ Level int } }
+	if err := f.origin.request("$JS.API.INFO", nil, &account); err != nil {
+		return err
+	}
+	if account.API.Level < 1 { // a server before 2.11 would not answer
 		note("the origin cannot pause consumers; what they process there from now on is delivered again")
 		return nil
 	}

@@ -56,7 +56,7 @@ func snapshotStream(r *request) (any, *api.Error) {
 		r.respond(&head, nil)
 		r.adviseTransfer("SNAPSHOT_CREATE", "snapshot_create", map[string]any{"state": head.State})
 		out := &chunkSender{ctx: ctx, local: local, subject: body.DeliverSubject}
-		err := out.open(st.Name(), &body)
+		err := out.open(st, &body)
 		if err == nil {
 			err = st.writeArchive(backup.NewWriter(out), &head.State, consumers)
 		}
@@ -104,18 +104,22 @@ type chunkSender struct {
 }
 
 // open subscribes to the acknowledgements and waits for the receiver.
-func (c *chunkSender) open(stream string, o *api.SnapshotRequest) error {
+func (c *chunkSender) open(st *stream, o *api.SnapshotRequest) error {
 	size := min(max(cmp.Or(o.ChunkSize, defaultChunkSize), minChunkSize), maxChunkSize)
 	c.chunk = make([]byte, 0, size)
 	c.window = make(chan struct{}, max(1, min(cmp.Or(o.WindowSize, defaultWindowSize), maxWindowSize)/size))
-	c.ackPrefix = "$JS.SNAPSHOT.ACK." + stream + "." + rand.Text()
+	c.ackPrefix = "$JS.SNAPSHOT.ACK." + st.Name() + "." + rand.Text()
 	_, err := c.local.Subscribe(pubsub.LocalSubscription{Subject: c.ackPrefix + ".>", Handle: func(*pubsub.Message) {
 		select {
 		case <-c.window:
 		default:
 		}
 	}})
-	for start := time.Now(); err == nil && !c.local.HasInterest(c.subject); err = c.ctx.Err() {
+	// A wildcard does not count. The nats tool names a subject that its subscription for responses matches.
+	probe := st.account.service.broker.NewPusher()
+	defer probe.Close()
+	probe.UseAccount(st.Account())
+	for start := time.Now(); err == nil && probe.ReachExact(c.subject, "") == pubsub.ReachNone; err = c.ctx.Err() {
 		if time.Since(start) > subscriberTimeout {
 			return errNoInterest
 		}
