@@ -7,7 +7,7 @@ import (
 
 // Shutdown stops the node: it closes the ports, sends all pending bytes and closes all connections. If ctx
 // ends first, it drops the pending bytes and returns the error of ctx. It returns nil for a node that was
-// never started.
+// never started. If the disk of the streams hangs, it returns before [Node.Done] is closed.
 func (n *Node) Shutdown(ctx context.Context) error {
 	stop := n.state.end()
 	if stop == nil {
