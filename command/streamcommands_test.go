@@ -137,8 +137,10 @@ func TestObjectCommands(t *testing.T) {
 		{"object get b big other", `shoal: there is no "big"`},
 		{"stream purge OBJ_b $O.b.C.> -f", "Deleted"},
 		{"object get b ../note lost --timeout 300ms", "shoal: .*300ms"},
-		{"object add small --max_bytes 1MB", "ready"},
-		{"object put small big", "shoal: maximum bytes exceeded"},
+		{"object add small --max_bytes 3MB", "ready"},
+		{"object put small - big", "stored"},
+		{"object put small big", "shoal: (maximum bytes exceeded|the server refused)"},
+		{"object get small big -", "^from stdin$"},
 		{"object rm b -f", "deleted"},
 	}...)
 	if files, _ := filepath.Glob("*"); strings.Join(files, " ") != "big copy note" || readFile(t, "copy") != string(content) {

@@ -132,23 +132,43 @@ func putObject(ctx context.Context, s *session, store jetstream.ObjectStore) err
 	} else if name == "" {
 		return errors.New("standard input needs a NAME for the object")
 	}
+	st, err := s.js.Stream(ctx, objectPrefix+s.arg(0))
+	if err != nil {
+		return err
+	}
 	// ctrl-C ends only the input, so that nats.go can still delete the chunks that it has sent.
 	reading, stop := console.UntilInterrupted(ctx)
 	defer stop()
 	bar := newProgressBar(s.Err, false)
 	meta := jetstream.ObjectMeta{Name: name, Opts: &jetstream.ObjectMetaOptions{ChunkSize: uint32(min(chunkSize, s.nc.MaxPayload()))}}
-	info, err := store.Put(ctx, meta, bar.track("uploading", uint64(size), func(p []byte) (int, error) {
-		n, err := io.ReadFull(in, p)
-		if err == io.ErrUnexpectedEOF {
-			err = io.EOF
-		}
-		return n, cmp.Or(s.awaitResponses(reading, maxBytesInFlight/chunkSize), err)
-	}))
+	info, err := store.Put(ctx, meta, bar.track("uploading", uint64(size), s.chunksOf(reading, in, st)))
 	if bar.erase(); err != nil {
 		return err
 	}
 	s.notice("%s stored, %s", name, formatBytes(info.Size))
 	return nil
+}
+
+// chunksOf returns the input of an upload to st. It fails at its end if the stream has not grown by all chunks,
+// because nats.go replaces the old object without waiting for their acknowledgements.
+func (s *session) chunksOf(ctx context.Context, in io.Reader, st jetstream.Stream) readerFunc {
+	minLastSeq := st.CachedInfo().State.LastSeq
+	return func(p []byte) (int, error) {
+		if n, err := io.ReadFull(in, p); err == nil || err == io.ErrUnexpectedEOF {
+			minLastSeq++
+			return n, s.awaitResponses(ctx, maxBytesInFlight/chunkSize)
+		} else if err != io.EOF {
+			return 0, err
+		}
+		if err := s.awaitResponses(ctx, 0); err != nil {
+			return 0, err
+		}
+		info, err := st.Info(ctx)
+		if err == nil && info.State.LastSeq < minLastSeq {
+			err = errors.New("the server refused a part of the object; the bucket, the account or the disk may be full")
+		}
+		return 0, cmp.Or(err, io.EOF)
+	}
 }
 
 // awaitResponses waits until at most limit requests lack a response. Without it, nats.go sends up to 500 MiB of an
