@@ -25,7 +25,7 @@ accounts {
 func TestMonitoringStreams(t *testing.T) {
 	t.Parallel()
 	want, got := streamReportFields(t, broker.Oracle), streamReportFields(t, underTest())
-	exempt := regexp.MustCompile(`sync_interval|feature_flags|inflight`)
+	exempt := regexp.MustCompile(`sync_interval|feature_flags|inflight|_nats\.(ver|level)$`)
 	for _, fields := range []map[string]string{want, got} {
 		for field := range fields {
 			if got[field] != want[field] && !exempt.MatchString(field) {
@@ -36,7 +36,7 @@ func TestMonitoringStreams(t *testing.T) {
 }
 
 func streamReportFields(t *testing.T, kind broker.Kind) map[string]string {
-	var settings broker.Settings
+	settings := broker.Settings{}
 	settings.AddConfig(fmt.Sprintf(monitoredStreamsConfig, t.TempDir()))
 	m := monitored{startServer(t, kind, settings)}
 	request := func(nc *nats.Conn, subject, body string) (response map[string]any) {

@@ -49,7 +49,7 @@ const consumerColumns = [
   ["stream", "", c => [c.stream, c.stream.length > 24 ? "wide" : ""]], accountColumn,
   ["lag", "number", c => c.age < 1e9 ? "" : ago(c.age / 1e6)], ["pending", "number", c => count(c.pending)],
   ["unacked", "number", c => count(c.unacked)], ["redelivered", "number", c => count(c.redelivered)],
-  ["processed/s", "number", c => rate(c.rate)], ["backlog trend", "", c => trend(c, Math.max(10, 5 * c.rate))], ["details", "wide", explain],
+  ["processed/s", "number", c => rate(c.rate)], ["backlog trend", "", c => trend(c, Math.max(10, 5 * c.rate))], ["details", "", explain],
 ];
 
 function showTable(id, columns, rows) {
