@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shoal/node/jetstream/mirror"
+	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
 	"shoal/streams/backup"
@@ -64,6 +65,9 @@ func commit(propose func(done func(streams.Result))) error {
 }
 
 func (f *filler) addMessage(m *streams.Msg) error {
+	if len(m.Header)+len(m.Payload) > pubsub.MaxRoutedPayload { // each delivery would close a route
+		return fmt.Errorf("message %d: %w", m.Seq, api.CodeMessageTooLarge.Err())
+	}
 	keep := func(b []byte) []byte {
 		f.data = append(f.data, b...)
 		return f.data[len(f.data)-len(b):]

@@ -41,6 +41,12 @@ const (
 func (m *message) header() []byte  { return m.data[:m.headerSize] }
 func (m *message) payload() []byte { return m.data[m.headerSize:] }
 
+// hasValidSubject reports whether the subject is safe in a protocol line. The subject of a copy may come from an
+// archive or a header, where no parser has checked it.
+func (m *message) hasValidSubject() bool {
+	return len(m.subject) <= math.MaxUint16 && subjects.Publishable(m.subject) && !(m.copied && bytes.ContainsAny(m.subject, " \t\r\n"))
+}
+
 func (m *message) setContent(header, payload []byte) {
 	m.data, m.headerSize = slices.Concat(header, payload), len(header)
 }
@@ -122,7 +128,7 @@ func (st *Stream) publishAtomic(batch []message) Result {
 func (st *Stream) check(m *message, view *batchView) Result {
 	config := st.Config
 	switch {
-	case !subjects.Publishable(m.subject) || len(m.subject) == 0 || m.seq > maxSeq || m.time < 0:
+	case !m.hasValidSubject() || m.seq > maxSeq || m.time < 0:
 		return refuse(api.CodeBadRequest)
 	case m.seq != 0 && m.seq <= st.last:
 		return Result{Seq: m.seq, Duplicate: true}

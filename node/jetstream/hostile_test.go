@@ -1,0 +1,23 @@
+package jetstream_test
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"shoal/streams"
+	"shoal/streams/api"
+	"shoal/streams/backup"
+)
+
+func TestRestoreRefusesUnsafeSubjects(t *testing.T) {
+	c := startServer(t).connect("")
+	for _, subject := range []string{"a 0\r\n\r\nRMSG OTHER forged", "a b", "a\tb", "a\nb", strings.Repeat("a", 1<<16)} {
+		var archive bytes.Buffer
+		w := backup.NewWriter(&archive)
+		check(t, w.Write(backup.Entry{State: &api.StreamState{LastSeq: 1}}))
+		check(t, w.Write(backup.Entry{Msg: streams.Msg{Subject: subject, Seq: 1, Time: 1}}))
+		check(t, w.Close())
+		c.ask(c.upload("S", `{"config":{"name":"S"}}`, archive.Bytes()), "", "10062…message 1")
+	}
+}
