@@ -21,3 +21,15 @@ func TestRestoreRefusesUnsafeSubjects(t *testing.T) {
 		c.ask(c.upload("S", `{"config":{"name":"S"}}`, archive.Bytes()), "", "10062…message 1")
 	}
 }
+
+// An empty response, such as a status, is a valid request to delete a stream.
+func TestResponsesAreNotRequests(t *testing.T) {
+	c := startServer(t).connect("")
+	c.create("S", `,"allow_direct":true`)
+	c.listen("$JS.*.API.>")
+	for _, reply := range []string{"$JS.API.STREAM.DELETE.S", "$JS.hub.API.STREAM.DELETE.S"} {
+		c.send("$JS.API.DIRECT.GET.S.missing", reply, "")
+		c.call("DIRECT.GET.S.missing", "", "404")
+		c.call("STREAM.INFO.S", "", `"created"`)
+	}
+}

@@ -74,6 +74,9 @@ func (in *intake) Take(b []byte) {
 		if op.Verb != wire.Msg && op.Verb != wire.HMsg {
 			continue
 		}
+		if isAPISubject(op.Reply) {
+			op.Reply = nil // the response would be a request that no permission has checked
+		}
 		if !bytes.Equal(op.SID, sid) {
 			var known bool
 			if st, known = in.bySID[string(op.SID)]; !known {
@@ -94,3 +97,13 @@ func (in *intake) Take(b []byte) {
 // Pending implements [transport.Sink]. A full queue refuses publishes. It never slows down the publisher, whose
 // connection also carries core messages.
 func (in *intake) Pending() int { return 0 }
+
+// isAPISubject reports whether subject addresses the API, with or without a domain.
+func isAPISubject(subject []byte) bool {
+	rest, ok := bytes.CutPrefix(subject, []byte("$JS."))
+	if !ok {
+		return false
+	}
+	first, rest, _ := bytes.Cut(rest, []byte{'.'})
+	return string(first) == "API" || bytes.HasPrefix(rest, []byte("API."))
+}
