@@ -119,7 +119,7 @@ func (s *store) work(records int) error {
 			if err := r.apply(e.Index, e.Data); err != nil {
 				return explain(err, s.journal.Path())
 			}
-			s.unsealed += int64(max(len(e.Data), recordOverhead*len(r.out.Results))/disk.PageSize+1) * disk.PageSize
+			s.unsealed += int64(max(len(e.Data)+r.out.Generated, recordOverhead*len(r.out.Results))/disk.PageSize+1) * disk.PageSize
 			if seal := r.out.Seal; seal != nil {
 				s.sealing++
 				s.unsealed, s.checkpointSize, s.lastSeal = 0, int64(len(seal.Checkpoint)), time.Now()

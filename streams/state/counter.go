@@ -8,8 +8,8 @@ import (
 	"shoal/streams/api"
 )
 
-// maxCounterDigits bounds the time to parse a number. No increment in a header can be longer.
-const maxCounterDigits = 1 << 17
+// maxCounterDigits bounds the time to parse a number, during which all streams wait.
+const maxCounterDigits = 1024
 
 func parseNumber(text string) (*big.Int, bool) {
 	if len(text) > maxCounterDigits {
@@ -54,6 +54,10 @@ func (st *Stream) increment(m *message, h *headers, view *batchView) *api.Error 
 	if !ok {
 		return api.CodeCounterMissing.Err()
 	}
+	out, size := st.state.out, len(m.data)
+	if out.Generated >= maxGenerated {
+		return api.CodeTooManyRequests.Err()
+	}
 	prev := Msg{Payload: []byte(`{"val":"0"}`)}
 	if last := view.subjects[string(m.subject)].last; last != nil {
 		prev.setData(last.data, last.headerSize)
@@ -77,8 +81,11 @@ func (st *Stream) increment(m *message, h *headers, view *batchView) *api.Error 
 	if len(sources) > 0 {
 		m.setHeader(api.HeaderCounterSources, string(sources))
 	}
-	m.value = value.Add(value, incr).String()
+	if m.value = value.Add(value, incr).String(); len(m.value) > maxCounterDigits {
+		return api.CodeCounterBroken.Err()
+	}
 	m.setContent(m.header(), []byte(`{"val":"`+m.value+`"}`))
+	out.Generated += max(len(m.data)-size, 0)
 	return nil
 }
 

@@ -93,7 +93,8 @@ func (st *Stream) checkHeaders(m *message, view *batchView) Result {
 			return refuse(api.CodeAtomicUnsupportedHeader, api.HeaderExpectedLastMsgID)
 		}
 		if string(h.lastID) != st.ids.last {
-			return refuse(api.CodeWrongLastMsgID, st.ids.last)
+			const maxQuoted = 512 // each small record of an entry may get this error
+			return refuse(api.CodeWrongLastMsgID, st.ids.last[:min(len(st.ids.last), maxQuoted)])
 		}
 	}
 	if h.rollup != nil {

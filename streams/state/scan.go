@@ -26,7 +26,8 @@ func newFilter(patterns []string) filter {
 
 func (f filter) matches(subject string) bool {
 	for _, pattern := range f {
-		if subjects.Match(pattern, subject) {
+		// A longer pattern cannot match, and a huge one would make each step of a scan slow.
+		if len(pattern) <= len(subject) && subjects.Match(pattern, subject) {
 			return true
 		}
 	}

@@ -150,6 +150,9 @@ func (st *Stream) fire(seq uint64, due, next int64) Result {
 	if i, ok := st.firings.slots[seq]; !ok || st.firings.heap[i].due != due {
 		return Result{Duplicate: true}
 	}
+	if st.state.out.Generated >= maxGenerated {
+		return refuse(api.CodeTooManyRequests) // the schedule stays due
+	}
 	sched := st.content(seq)
 	content := sched
 	if last := st.subjects.get(api.Header(sched.Header, api.HeaderScheduleSource)).last; last != 0 {
@@ -176,6 +179,7 @@ func (st *Stream) fire(seq uint64, due, next int64) Result {
 	if rollup := api.Header(sched.Header, api.HeaderScheduleRollup); rollup != nil {
 		header = api.AppendHeader(header, api.HeaderRollup, rollup)
 	}
+	st.state.out.Generated += len(header) + len(content.Payload)
 	r := st.generate(api.Header(sched.Header, api.HeaderScheduleTarget), header, content.Payload)
 	if m, ok := st.find(seq); ok && next <= 0 && r.Err == nil {
 		st.remove(m, discarded)

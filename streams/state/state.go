@@ -68,6 +68,7 @@ type Output struct {
 	Woken       []Waker
 	Republished []Republished
 	Seal        *Seal
+	Generated   int  // bytes that schedules and counters produced, which the entry does not contain
 	Reclaimable bool // a sealed file became empty or half empty, or holds a message to erase
 }
 
@@ -263,3 +264,6 @@ func (s *State) applyRecord(op uint64, st *Stream, d *decoder) Result {
 }
 
 func refuse(code api.Code, args ...any) Result { return Result{Err: code.Err(args...)} }
+
+// maxGenerated limits Output.Generated. Otherwise a small entry could exhaust the memory, and again at each restart.
+const maxGenerated = 16 << 20
