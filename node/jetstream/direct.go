@@ -9,6 +9,7 @@ import (
 	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
+	"shoal/subjects"
 )
 
 const (
@@ -106,6 +107,8 @@ func (g *directGet) parse(r *request) error {
 		return statusEmpty
 	case g.HasConflict():
 		return statusBadRequest
+	case len(g.MultiLast) > maxMultiLast && slices.ContainsFunc(g.MultiLast, subjects.HasWildcard[string]):
+		return statusTooManyResults // all streams would wait while each filter is compared with each subject
 	}
 	return nil
 }

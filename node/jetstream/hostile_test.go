@@ -33,3 +33,20 @@ func TestResponsesAreNotRequests(t *testing.T) {
 		c.call("STREAM.INFO.S", "", `"created"`)
 	}
 }
+
+func TestOversizedRequests(t *testing.T) {
+	c := startServer(t).connect("")
+	c.create("S", `,"allow_direct":true`)
+	list := "[" + strings.Repeat(`"a.*",`, 10_000) + `"b"]`
+	for _, tt := range []struct{ call, body, want string }{
+		{"STREAM.CREATE.T", `{"name":"T","subjects":` + list + `}`, "too many subjects"},
+		{"STREAM.CREATE.T", `{"name":"T","sources":[` + strings.Repeat("{},", 10_000) + `{}]}`, "too many sources"},
+		{"STREAM.CREATE.T", `{"name":"T","subject_transform":{"src":"*","dest":"` + strings.Repeat("$1.", 65) + `a"}}`, "too long"},
+		{"DIRECT.GET.S", `{"multi_last":` + list + `}`, "413"},
+		{"CONSUMER.CREATE.S.c", `{"stream_name":"S","config":{"filter_subjects":` + list + `}}`, "too many filter"},
+		{"CONSUMER.CREATE.S.c", `{"stream_name":"S","config":{"durable_name":"c"}}`, `"created"`},
+		{"CONSUMER.MSG.NEXT.S.c", `{"group":"` + strings.Repeat("g", 5000) + `"}`, "too large"},
+	} {
+		c.call(tt.call, tt.body, tt.want)
+	}
+}

@@ -148,6 +148,9 @@ func (c *ConsumerConfig) checkPull(r *rules, stream *StreamConfig, maxBatch int)
 }
 
 func (c *ConsumerConfig) checkFilters(r *rules) {
+	if r.refuseLong(len(c.FilterSubjects), "filter subjects") {
+		return
+	}
 	r.refuse(c.FilterSubject != "" && len(c.FilterSubjects) > 0, CodeBothFilters)
 	for _, filter := range c.Filters() {
 		r.refuse(filter == "", CodeFilterEmpty)

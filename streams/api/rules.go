@@ -119,6 +119,10 @@ func (t SubjectTransform) Compile() (*subjects.Transform, error) {
 	if t.Dest == "" {
 		return nil, nil
 	}
+	const maxDest, maxReferences = 4096, 64 // each reference may repeat most of the subject
+	if len(t.Dest) > maxDest || strings.Count(t.Dest, "$")+strings.Count(t.Dest, "{{") > maxReferences {
+		return nil, errors.New("invalid mapping destination: too long")
+	}
 	src, dest := cmp.Or(t.Src, ">"), strings.Split(t.Dest, ".")
 	if !IsPattern(src) || slices.Contains(dest, "*") || slices.Contains(dest, ">") != strings.HasSuffix("."+src, ".>") {
 		return nil, errors.New("invalid subject")
@@ -137,4 +141,13 @@ func (t SubjectTransform) check(r *rules, badSrc, badDest Code) {
 	r.refuse(t.Src != "" && !IsPattern(t.Src), badSrc, "invalid subject "+t.Src)
 	_, err := t.Compile()
 	r.refuse(err != nil, badDest, err)
+}
+
+// refuseLong refuses a list that is too long to compare its elements in pairs, and reports whether it did.
+func (r *rules) refuseLong(n int, name string) bool {
+	const maxList = 10_000
+	if n > maxList {
+		r.invalid(true, fmt.Sprintf("too many %s, maximum allowed is %d", name, maxList))
+	}
+	return n > maxList
 }

@@ -25,6 +25,15 @@ func (c *StreamConfig) Prepare(limits Limits, pedantic bool) *Error {
 	r.invalid(c.Replicas > 5, "maximum replicas is 5")
 	r.refuse(c.Replicas < 0, CodeReplicasNegative)
 
+	filters := 0
+	for _, s := range append([]*Source{c.Mirror}, c.Sources...) {
+		if s != nil {
+			filters += len(s.filters())
+		}
+	}
+	if r.refuseLong(len(c.Subjects), "subjects") || r.refuseLong(filters, "sources and transforms") {
+		return r.err
+	}
 	c.prepareLimits(r, limits.Server.DuplicateWindow)
 	c.prepareFeatures(r)
 	c.checkMirror(r)

@@ -44,6 +44,10 @@ func parseRequest(body string) (*request, error) {
 		}
 		return r, nil
 	}
+	const maxSize = 4096 // a waiting request keeps its strings in memory
+	if len(body) > maxSize {
+		return nil, errors.New("request too large")
+	}
 	if err := json.Unmarshal([]byte(body), r); err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (w *writer) add(ctx context.Context, op *wire.Op, d delivery) *api.Error {
 		}
 	}
 	w.batch, w.seq = append(w.batch, m), d.seq
-	if w.size += len(op.Payload); w.size >= maxBatchBytes || len(w.batch) >= maxBatchMsgs {
+	if w.size += len(m.Subject) + len(m.Header) + len(m.Payload); w.size >= maxBatchBytes || len(w.batch) >= maxBatchMsgs {
 		return w.flush(ctx)
 	}
 	return nil
