@@ -58,7 +58,6 @@ func createStream(r *request) (any, *api.Error) {
 			return nil, err
 		}
 		st.start()
-		st.warnOfCompression()
 	}
 	info := st.info()
 	info.Domain, info.Cluster = "", nil
@@ -87,7 +86,6 @@ func updateStream(r *request) (any, *api.Error) {
 	if err := st.update(config); err != nil {
 		return nil, err
 	}
-	st.warnOfCompression()
 	info := st.info()
 	info.Cluster = nil
 	return info, nil
