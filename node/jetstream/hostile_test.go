@@ -24,12 +24,16 @@ func TestRestoreRefusesUnsafeSubjects(t *testing.T) {
 
 // An empty response, such as a status, is a valid request to delete a stream.
 func TestResponsesAreNotRequests(t *testing.T) {
-	c := startServer(t).connect("")
+	s := startServer(t)
+	c := s.connect("")
 	c.create("S", `,"allow_direct":true`)
+	c.send(c.upload("T", `{"config":{"name":"T"}}`, nil), "$JS.API.STREAM.DELETE.S", "x")
+	s.waitForLog("addresses the API")
 	c.listen("$JS.*.API.>")
 	for _, reply := range []string{"$JS.API.STREAM.DELETE.S", "$JS.hub.API.STREAM.DELETE.S"} {
 		c.send("$JS.API.DIRECT.GET.S.missing", reply, "")
 		c.call("DIRECT.GET.S.missing", "", "404")
+		c.call("STREAM.SNAPSHOT.S", `{"deliver_subject":"`+reply+`"}`, "10015")
 		c.call("STREAM.INFO.S", "", `"created"`)
 	}
 }

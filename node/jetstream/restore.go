@@ -146,6 +146,9 @@ func (c *chunkReceiver) next() error {
 	}
 	select {
 	case m := <-c.chunks:
+		if isAPISubject([]byte(m.Reply)) {
+			return errors.New("the reply subject of a chunk addresses the API")
+		}
 		if c.unread, c.reply = m.Payload, m.Reply; len(c.unread) == 0 {
 			return io.EOF
 		}

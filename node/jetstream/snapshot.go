@@ -38,7 +38,7 @@ func snapshotStream(r *request) (any, *api.Error) {
 	if err := cmp.Or(err, r.decode(&body)); err != nil {
 		return nil, err
 	}
-	if !api.IsLiteral(body.DeliverSubject) {
+	if !api.IsLiteral(body.DeliverSubject) || isAPISubject([]byte(body.DeliverSubject)) {
 		return nil, api.CodeDeliverSubjectInvalid.Err()
 	}
 	// The positions come before the state, so that no consumer is ahead of the last message.

@@ -42,3 +42,11 @@ func FuzzMetadata(f *testing.F) {
 		}
 	})
 }
+
+func TestIsFlowSubject(t *testing.T) {
+	for subject, want := range map[string]bool{"$JS.FC.S.c.x": true, "_R_.a.b": true, "$JS.API.STREAM.DELETE.S": false, "$KV.b.k": false} {
+		if got := isFlowSubject([]byte(subject)); got != want {
+			t.Errorf("%s: got %v", subject, got)
+		}
+	}
+}

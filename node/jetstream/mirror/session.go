@@ -122,10 +122,19 @@ func (s *session) takeStatus(ctx context.Context, header, reply []byte) *api.Err
 			s.setError(api.CodeSourceStalled.Err()) // usually, $JS.FC.> is not exported
 		}
 	}
+	if !isFlowSubject(reply) {
+		return nil
+	}
 	s.answered = cmp.Or(s.answered, time.Now())
 	response := api.AppendHeader(nil, headerLastConsumer, received)
 	s.send(pubsub.Message{Subject: string(reply), Header: api.AppendHeader(response, headerLastStream, strconv.FormatUint(s.last.seq, 10))})
 	return nil
+}
+
+// isFlowSubject reports whether subject is for flow control, or is a reply subject that a server has made.
+// An origin in another account could otherwise use the response to delete a stream in this one.
+func isFlowSubject(subject []byte) bool {
+	return bytes.HasPrefix(subject, []byte("$JS.FC.")) || bytes.HasPrefix(subject, []byte("_R_.")) || bytes.HasPrefix(subject, []byte("_GR_."))
 }
 
 // delivery holds the numbers in the reply subject of a delivered message.
