@@ -49,7 +49,8 @@ func (s server) positions() (list []*state.Consumer, rewound []string, err error
 	}
 	for _, c := range infos {
 		p, ok := exact[c.Name]
-		if !ok || !isBusy(c) {
+		// The snapshot of a replicated stream may have only the ack floor.
+		if !ok || !isBusy(c) || p.Delivered.Stream < c.Delivered.Stream {
 			at := state.SeqPair{Consumer: c.Delivered.Consumer, Stream: c.Delivered.Stream}
 			if c.NumAckPending > 0 {
 				at.Stream, rewound = max(c.AckFloor.Stream, max(c.Config.OptStartSeq, 1)-1), append(rewound, c.Name)

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,6 +70,10 @@ func snapshotStream(r *request) (any, *api.Error) {
 func (st *stream) writeArchive(w *backup.Writer, state *api.StreamState, consumers []streams.Consumer) error {
 	err := w.Write(backup.Entry{State: state})
 	for i := 0; i < len(consumers) && err == nil; i++ {
+		// nats-server discards a position whose ack floor lies before the start of the stream.
+		p := &consumers[i].Position
+		p.AckFloor.Stream = max(p.AckFloor.Stream, min(max(state.FirstSeq, 1)-1, p.Delivered.Stream))
+		p.Pending = slices.DeleteFunc(p.Pending, func(m streams.Pending) bool { return m.Seq < state.FirstSeq })
 		err = w.Write(backup.Entry{Consumer: &consumers[i]})
 	}
 	var batch streams.Batch
