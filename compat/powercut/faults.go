@@ -70,7 +70,7 @@ func createBallast(c *streamload.Conn) error {
 }
 
 func addBallast(c *streamload.Conn, count int) error {
-	_, err := c.Publish(streamload.Publishing{Subjects: []string{"ballast"}, Size: 16 << 10, Window: 16, Count: count})
+	_, err := c.Publish(streamload.Publishing{Subjects: []string{"ballast"}, Size: 16 << 10, Window: 256, Count: count})
 	return err
 }
 
