@@ -56,6 +56,13 @@ func newStreamHost(n *Node) (h *streamHost, err error) {
 
 func (h *streamHost) Logger() *slog.Logger { return h.log }
 
+func (h *streamHost) ClusterName() string {
+	if h.options().Cluster.Port == 0 {
+		return ""
+	}
+	return h.Node.ClusterName()
+}
+
 func (h *streamHost) Accounts() ([]pubsub.AccountOptions, string) {
 	o := h.options()
 	return o.Accounts, o.SystemAccount

@@ -115,3 +115,16 @@ func TestBucketWriteIsNotACall(t *testing.T) {
 	c.call("$KV.bucket.key", "value")
 	c.call("INFO", "", "account_info_response")
 }
+
+func TestLowerLimitsWithDiscardNew(t *testing.T) {
+	for _, limit := range []string{`"max_msgs":1`, `"max_bytes":40`} {
+		c := startServer(t).connect("")
+		c.create("S", "")
+		c.ask("S.a", "", `"seq":1`)
+		c.ask("S.b", "", `"seq":2`)
+		c.call("STREAM.UPDATE.S", `{"name":"S","subjects":["S.>"],"discard":"new","max_msgs_per_subject":1,`+limit+`}`, `"messages":2`)
+		c.ask("S.c", "", "10077")
+		c.ask("S.b", "", `"seq":3`)
+		c.call("STREAM.INFO.S", "", `"messages":2…"cluster":{"leader"`)
+	}
+}

@@ -157,7 +157,11 @@ func consumerNames(r *request) (any, *api.Error) {
 }
 
 func listConsumers(r *request) (any, *api.Error) {
-	return r.pageConsumers(maxInfos, func(c *consumer.Consumer) any { return c.Info() })
+	return r.pageConsumers(maxInfos, func(c *consumer.Consumer) any {
+		info := c.Info()
+		info.Config = c.Config() // as in nats-server, a list does not name the server's version
+		return info
+	})
 }
 
 func (r *request) pageConsumers(limit int, describe func(*consumer.Consumer) any) (any, *api.Error) {

@@ -167,7 +167,7 @@ func (st *Stream) checkLimits(m *message, view *batchView) *api.Error {
 			}
 			msgs--
 		}
-		if exceeds(st.msgs+msgs, config.MaxMsgs) {
+		if !replaces && exceeds(st.msgs+msgs, config.MaxMsgs) {
 			return api.CodeStoreFailed.Err("maximum messages exceeded")
 		}
 		if exceeds(st.bytes+size, config.MaxBytes) {

@@ -70,8 +70,12 @@ func (st *Stream) clear() {
 
 func exceeds(n uint64, limit int64) bool { return limit > 0 && n > uint64(limit) }
 
-// trim enforces max_msgs and max_bytes.
+// trim enforces max_msgs and max_bytes. A stream that discards new messages keeps its old ones, even after an update
+// has lowered the limits.
 func (st *Stream) trim() {
+	if st.Config.Discard == api.DiscardNew {
+		return
+	}
 	for exceeds(st.msgs, st.Config.MaxMsgs) || exceeds(st.bytes, st.Config.MaxBytes) && st.msgs > 0 {
 		st.remove(st.mustFind(st.first()), discarded)
 	}
