@@ -21,6 +21,7 @@
 //     documentation.
 //   - TestClients, TestMany… and TestServer… use nats.go. TestC uses the C library. TestNode… use
 //     the Node.js libraries, also over WebSocket, and TestBrowser… use them in Chromium.
+//   - TestNatsTool… run the nats CLI. The command natsgo runs the JetStream tests of nats.go.
 //   - TestBilling… run the Go, JavaScript and C programs from docs/clients.md on a cluster.
 //   - TestChaos…, in internal/chaos, inject faults into virtual networks. They need root.
 //   - TestReconnectStorm, TestSlowConsumers and TestGuessers put shoal under load.

@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
+
+	"shoal/compat/internal/broker"
 )
 
 // natsCLIPath returns the path of the nats CLI. The first call builds it, unless NATS_CLI_BIN is set.
@@ -23,11 +25,7 @@ var natsCLIPath = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("NATS_CLI_BIN"); path != "" {
 		return path, nil
 	}
-	dir, err := os.MkdirTemp("", "compat-natscli-")
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(dir, "nats")
+	path := filepath.Join(broker.BuildDir(), "nats")
 	if output, err := exec.Command("go", "build", "-C", "natscli", "-o", path, "github.com/nats-io/natscli/nats").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build nats: %w\n%s", err, output)
 	}
@@ -100,9 +98,6 @@ func TestNatsTool(t *testing.T) {
 	t.Parallel()
 	path, err := natsCLIPath()
 	must(t, err)
-	if os.Getenv("NATS_CLI_BIN") == "" {
-		t.Cleanup(func() { os.RemoveAll(filepath.Dir(path)) })
-	}
 	var shapes [2]map[string]map[string]string
 	t.Run("clusters", func(t *testing.T) {
 		for i, kinds := range []string{"nn", "ss"} {

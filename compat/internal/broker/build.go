@@ -65,6 +65,9 @@ var (
 // UseBuildDir sets the directory that binaries are built into. Call it before the first Start.
 func UseBuildDir(dir string) { buildDir = dir }
 
+// BuildDir returns the directory that UseBuildDir has set.
+func BuildDir() string { return buildDir }
+
 // Binary returns the path of the program. The first call in a process builds it, unless the environment names
 // a prebuilt binary.
 func (k Kind) Binary() (string, error) {
