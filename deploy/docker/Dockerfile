@@ -15,9 +15,8 @@ FROM scratch
 COPY --from=build --chown=65532:65532 /image/ /
 # The user is numeric, because Kubernetes cannot verify that a named user is not root.
 USER 65532:65532
-ENV XDG_RUNTIME_DIR=/run
 # With -js, streams are stored in /data/streams.
-ENV STATE_DIRECTORY=/data
+ENV XDG_RUNTIME_DIR=/run STATE_DIRECTORY=/data
 VOLUME /data
 # Clients, other servers (which also gossip over UDP), and monitoring.
 EXPOSE 4222 6222/tcp 6222/udp 8222
