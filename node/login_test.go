@@ -133,14 +133,15 @@ func TestManyUsersAtOnce(t *testing.T) {
 func TestGuessesAreRateLimited(t *testing.T) {
 	t.Parallel()
 	const guesses = 100
-	user := mustUsers(t, auth.Config{User: "u", Password: "p"})
+	// Each node has its own users, because they cache the results of guesses, and a cached result has no limit.
+	user := auth.Config{User: "u", Password: "p"}
 	for _, tt := range []struct {
 		name          string
 		authenticator Authenticator
 		all           bool
 	}{
-		{"password", user, false},
-		{"overlay", auth.NewOverlay(user, nil), false},
+		{"password", mustUsers(t, user), false},
+		{"overlay", auth.NewOverlay(mustUsers(t, user), nil), false},
 		{"token", mustUsers(t, auth.Config{Token: "p"}), true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
