@@ -135,3 +135,15 @@ func TestRestoreDefersTimers(t *testing.T) {
 	c.awaitStream("S", `"messages":3…"last_seq":5`)
 	c.call("STREAM.MSG.GET.S", `{"seq":3}`, `"new"`)
 }
+
+func TestRestoreAboveLoweredLimit(t *testing.T) {
+	c := startServer(t).connect("")
+	c.create("S", `,"discard":"new"`)
+	c.storeOn("S.a")
+	c.storeOn("S.b")
+	c.call("STREAM.UPDATE.S", `{"name":"S","subjects":["S.>"],"discard":"new","max_msgs":1}`, `"messages":2`)
+	request, archive, _ := c.snapshot("S", nil)
+	c.call("STREAM.DELETE.S", "", "success")
+	c.ask(c.upload("S", request, archive), "", `"messages":2`)
+	c.ask("S.c", "", "10077")
+}

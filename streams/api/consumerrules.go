@@ -129,6 +129,8 @@ func (c *ConsumerConfig) SamplePercent() int {
 func (c *ConsumerConfig) checkPush(r *rules, stream *StreamConfig) {
 	r.refuse(subjects.HasWildcard(c.DeliverSubject), CodeDeliverWildcards)
 	r.refuse(!IsPattern(c.DeliverSubject), CodePushSubjectInvalid)
+	// A heartbeat to the API would run as a request, without the permissions of any user.
+	r.refuse(Overlap([]string{"$JS.API.>", "$JS.*.API.>"}, c.DeliverSubject), CodePushSubjectInvalid)
 	r.refuse(Overlap(stream.Subjects, c.DeliverSubject), CodeDeliverCycle)
 	r.refuse(c.MaxWaiting != 0, CodePushMaxWaiting)
 	r.refuse(c.MaxAckPending > 0 && c.AckPolicy == AckNone, CodeMaxAckPendingWithoutAcks)

@@ -158,7 +158,8 @@ func (st *Stream) checkLimits(m *message, view *batchView) *api.Error {
 			}
 		}
 	}
-	if config.Discard == api.DiscardNew {
+	// A backup may exceed limits that were lowered after its messages were stored.
+	if config.Discard == api.DiscardNew && !config.IsRestoring() {
 		inBatch := view.subjects[string(m.subject)].count
 		replaces := exceeds(st.subjects.get(m.subject).count+inBatch+1, config.MaxMsgsPerSubject)
 		if replaces {
