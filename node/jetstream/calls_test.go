@@ -53,7 +53,7 @@ func TestStreamCalls(t *testing.T) {
 	c.ask("S.a", "", `{"stream":"S","seq":5}`)
 	c.ask("S.b", "", "Status=503")
 	c.listen("$JS.EVENT.>")
-	c.call("STREAM.DELETE.S", "", `stream_action…"action":"delete"`, `"success":true`, "api_audit…STREAM.DELETE.S")
+	c.call("STREAM.DELETE.S", "", `stream_action…"action":"delete"`, "api_audit…STREAM.DELETE.S", `"success":true`)
 	c.ask("S.a", "", "Status=503")
 }
 

@@ -83,15 +83,13 @@ func (r *request) respond(result any, err *api.Error) {
 		err = api.CodeStreamFailed.Err("the response is too large")
 		response = r.call.encode(nil, err)
 	}
-	audited := err != nil || !r.call.noAudit
-	if audited {
+	// A client that has the response finds its request counted and audited.
+	if err != nil || !r.call.noAudit {
 		r.count(err != nil)
+		r.audit(response)
 	}
 	if r.reply != "" {
 		a.service.send(a.out, pubsub.Message{Subject: r.reply, Header: r.responseHeader, Payload: response})
-	}
-	if audited {
-		r.audit(response)
 	}
 }
 
