@@ -71,6 +71,8 @@ var cliMasks = []struct {
 	{regexp.MustCompile(`"active": \d+`), `"active": DURATION`},
 	// These sizes depend on the number of digits in timestamps.
 	{regexp.MustCompile(`(Received|Size:) [\d.,]+ (B|KiB)\b`), "$1 SIZE"},
+	// The CLI counts these bytes in a goroutine, and does not wait for it.
+	{regexp.MustCompile(`[\d.,]+ (B|KiB) uncompressed`), "SIZE uncompressed"},
 	{regexp.MustCompile(`[ \xa0─]+`), " "},
 }
 
