@@ -29,6 +29,7 @@ type archive struct {
 	lastSeal uint64
 	open     map[fileID]*openFile
 	damaged  map[fileID]bool
+	saved    map[fileID]int64 // bytes that compression saves; not in the manifest, because nodes differ in it
 
 	// pins names the data files that a replay of the log would read, each with the seal that ends this need.
 	// Any other data file can be deleted as soon as it has no live message, even on a disk too full for a seal.
@@ -49,7 +50,7 @@ type openFile struct {
 
 func newArchive(fs disk.FS, log *slog.Logger) *archive {
 	return &archive{
-		fs: fs, log: log,
+		fs: fs, log: log, saved: map[fileID]int64{},
 		listed: map[fileID]listing{}, open: map[fileID]*openFile{}, damaged: map[fileID]bool{}, pins: map[uint64]uint64{},
 	}
 }
@@ -95,7 +96,19 @@ func (a *archive) openListed(id fileID) (*files.File, error) {
 	a.mu.Lock()
 	l := a.listed[id]
 	a.mu.Unlock()
-	return files.Open(a.fs, id.name(), l.Hash)
+	f, err := files.Open(a.fs, id.name(), l.Hash)
+	if err == nil {
+		a.noteSaved(id, f.Saved())
+	}
+	return f, err
+}
+
+func (a *archive) noteSaved(id fileID, n int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if delete(a.saved, id); n > 0 {
+		a.saved[id] = n
+	}
 }
 
 func (a *archive) acquire(id fileID) (*openFile, error) {
@@ -260,6 +273,7 @@ func (a *archive) remove(ids ...fileID) error {
 		a.mu.Lock()
 		a.size -= a.listed[id].Size
 		delete(a.listed, id)
+		delete(a.saved, id)
 		delete(a.damaged, id)
 		a.mu.Unlock()
 	}
@@ -279,6 +293,9 @@ func (a *archive) addStats(s *Stats) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s.Files, s.FileBytes, s.Seals = len(a.listed), a.size, a.lastSeal-uint64(len(a.pending))
+	for id, n := range a.saved {
+		s.FileBytes -= min(n, a.listed[id].Size) // 0 until the file is listed
+	}
 	for _, id := range slices.SortedFunc(maps.Keys(a.damaged), fileID.compare) {
 		s.Damaged = append(s.Damaged, a.fs.Path(id.name()))
 	}

@@ -41,7 +41,7 @@ type ledger struct {
 }
 
 var crashStreams = []api.StreamConfig{
-	{Name: "log", MaxAge: 20 * time.Hour},
+	{Name: "log", MaxAge: 20 * time.Hour, Compression: api.CompressionS2},
 	{Name: "queue", Retention: api.RetentionWorkQueue},
 	{Name: "counter", AllowMsgCounter: true, MaxMsgsPerSubject: 1}, // a replay reads its sealed messages
 }

@@ -164,6 +164,7 @@ func (s *sealer) writeFile(id fileID, seal *state.Seal) (listing, error) {
 	case checkpointFile:
 		_, err = w.Write(seal.Checkpoint)
 	default:
+		w.Compress(seal.WantsCompression)
 		buf := make([]byte, min(seal.DataSize, 64<<10))
 		for err == nil && w.Size() < seal.DataSize {
 			p := buf[:min(int64(len(buf)), seal.DataSize-w.Size())]
@@ -175,6 +176,7 @@ func (s *sealer) writeFile(id fileID, seal *state.Seal) (listing, error) {
 	l := listing{ID: id, Size: w.Size()}
 	if err == nil {
 		l.Hash, err = w.Commit()
+		s.archive.noteSaved(id, w.Saved())
 	}
 	return l, err
 }

@@ -34,7 +34,6 @@ func (st *stream) start() {
 }
 
 func (st *stream) serve() {
-	st.warnOfCompression()
 	st.startConsumers()
 	st.account.setStream(st.Name(), st)
 	st.listen(st.Config().Subjects)
@@ -77,9 +76,6 @@ func (st *stream) update(config *api.StreamConfig) *api.Error {
 	}
 	if err := st.storeConfig(config); err != nil {
 		return err
-	}
-	if config.Compression != old.Compression {
-		st.warnOfCompression()
 	}
 	st.updateSources(old)
 	st.adviseAction("UPDATED", "modify")

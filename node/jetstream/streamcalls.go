@@ -67,13 +67,6 @@ func createStream(r *request) (any, *api.Error) {
 	}{info, true}, nil
 }
 
-// warnOfCompression logs that a setting has no effect. Clients cannot observe compression, so it is not refused.
-func (st *stream) warnOfCompression() {
-	if st.Config().Compression != api.CompressionNone {
-		st.account.service.log.Warn("A stream asks for compression, but shoal stores it uncompressed", "account", st.account.name, "stream", st.Name())
-	}
-}
-
 func updateStream(r *request) (any, *api.Error) {
 	config, err := r.streamConfig()
 	if err != nil {

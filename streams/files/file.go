@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -13,14 +14,18 @@ import (
 
 // File is an open sealed file. It is safe for concurrent use.
 type File struct {
-	file disk.File
-	path string
-	size int64
-	hash Hash
+	file   disk.File
+	path   string
+	remedy string // replaces the advice in errors, if set
+	hash   Hash
+
+	size    int64 // of the content
+	rawSize int64
+	frames  []int64 // the position of each frame, and the end of the last; nil for a plain file
 }
 
-// Open opens a file and checks its trailer, but none of its blocks. If the file is missing or unusable,
-// the error wraps disk.ErrDamaged, disk.ErrVersion or disk.ErrForeign.
+// Open opens a file and checks its trailer and table, but none of its blocks. If the file is missing or
+// unusable, the error wraps disk.ErrDamaged, disk.ErrVersion or disk.ErrForeign.
 func Open(fs disk.FS, name string, hash Hash) (*File, error) {
 	file, err := fs.Open(name)
 	f := &File{file: file, path: fs.Path(name), hash: hash}
@@ -30,39 +35,40 @@ func Open(fs disk.FS, name string, hash Hash) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.size, err = f.readTrailer(); err != nil {
+	if err := f.readLayout(); err != nil {
 		file.Close()
 		return nil, err
 	}
 	return f, nil
 }
 
-// readTrailer checks the trailer and returns the size of the content.
-func (f *File) readTrailer() (int64, error) {
-	total, err := f.file.Size()
-	if err != nil {
-		return 0, err
+// readLayout checks the trailer and the table, and sets the sizes and the frames.
+func (f *File) readLayout() (err error) {
+	if f.rawSize, err = f.file.Size(); err != nil {
+		return err
 	}
 	t := make([]byte, trailerSize)
-	if err := f.read(t, max(0, total-trailerSize)); err != nil {
-		return 0, err
+	if err := f.read(t, max(0, f.rawSize-trailerSize)); err != nil {
+		return err
 	}
-	size, v := int64(binary.LittleEndian.Uint64(t)), binary.LittleEndian.Uint32(t[48:])
-	switch {
+	f.size = int64(binary.LittleEndian.Uint64(t))
+	switch v := binary.LittleEndian.Uint32(t[48:]); {
 	case !isIntact(t, 0) || string(t[40:48]) != magic:
-		return 0, f.damaged("it has no valid trailer")
-	case v != version:
-		return 0, fmt.Errorf("%s was %w (format %d, not %d): run that version", f.path, disk.ErrVersion, v, version)
-	case size < 0 || size > total || trailerOffset(size)+trailerSize != total:
-		return 0, f.damaged("it has the wrong size")
+		return f.damaged("it has no valid trailer")
+	case v != plainVersion && v != compressedVersion:
+		return fmt.Errorf("%s was %w (format %d, not %d or %d): run that version", f.path, disk.ErrVersion, v, plainVersion, compressedVersion)
+	case f.size < 0 || f.size > maxSize || v == plainVersion && trailerOffset(f.size)+trailerSize != f.rawSize:
+		return f.damaged("it has the wrong size")
 	case Hash(t[8:40]) != f.hash:
-		return 0, fmt.Errorf("%s is %w, or has the wrong name: put the right file back", f.path, disk.ErrForeign)
+		return fmt.Errorf("%s is %w, or has the wrong name: %s", f.path, disk.ErrForeign, cmp.Or(f.remedy, "put the right file back"))
+	case v == compressedVersion:
+		return f.readTable()
 	}
-	return size, nil
+	return nil
 }
 
 func (f *File) damaged(format string, args ...any) error {
-	return fmt.Errorf("%s is %w (%w): restore it from a backup", f.path, disk.ErrDamaged, fmt.Errorf(format, args...))
+	return fmt.Errorf("%s is %w (%w): %s", f.path, disk.ErrDamaged, fmt.Errorf(format, args...), cmp.Or(f.remedy, "restore it from a backup"))
 }
 
 func (f *File) read(p []byte, offset int64) error {
@@ -77,7 +83,7 @@ func (f *File) read(p []byte, offset int64) error {
 func (f *File) Size() int64 { return f.size }
 
 // ReadAt implements io.ReaderAt for the content. It checks each block that it touches, and makes one
-// system call for each MiB.
+// system call for each MiB or compressed frame.
 func (f *File) ReadAt(p []byte, offset int64) (n int, err error) {
 	if offset < 0 {
 		return 0, fmt.Errorf("reading %s: negative offset", f.path)
@@ -95,11 +101,16 @@ func (f *File) ReadAt(p []byte, offset int64) (n int, err error) {
 	return n, err
 }
 
-// Verify reads the whole file and checks the trailer, all blocks and the hash.
+// Verify reads the whole file and checks the trailer, the table, all blocks and the hash.
 func (f *File) Verify() error {
-	if _, err := f.readTrailer(); err != nil {
+	fresh := *f // readers use f at the same time
+	if err := fresh.readLayout(); err != nil {
 		return err
 	}
+	return fresh.verifyBlocks()
+}
+
+func (f *File) verifyBlocks() error {
 	h := sha256.New()
 	err := f.eachBlock(0, blockCount(f.size), func(b []byte) { h.Write(b[len(b)-checksumSize:]) })
 	if err == nil && finishHash(h, f.size) != f.hash {
@@ -115,13 +126,13 @@ func (f *File) eachBlock(block, end int64, visit func([]byte)) error {
 	limit := min(end*blockSize, trailerOffset(f.size))
 	for block < end {
 		b := buf[:min(bufferSize, limit-block*blockSize)]
-		if err := f.read(b, block*blockSize); err != nil {
+		if err := f.readBlocks(b, block*blockSize); err != nil {
 			return err
 		}
 		for ; len(b) > 0; block++ {
 			n := min(len(b), blockSize)
 			if !isIntact(b[:n], block) {
-				return f.damaged("wrong checksum in the block at offset %d", block*blockSize)
+				return f.damaged("wrong checksum in the block at offset %d", f.position(block*blockSize))
 			}
 			visit(b[:n])
 			b = b[n:]

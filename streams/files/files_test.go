@@ -108,7 +108,7 @@ func TestUnusableFiles(t *testing.T) {
 	hash, _ := write(fs, "a", content(9000), 1000)
 	write(fs, "b", content(9001), 1000)
 	a, b, newer := d.Bytes("a"), d.Bytes("b"), d.Bytes("a")
-	newer[len(newer)-8]++
+	newer[len(newer)-8] = compressedVersion + 1
 	for _, c := range []struct {
 		name string
 		data []byte
@@ -192,17 +192,25 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// FuzzOpen mends the trailer's checksum and expects its hash, so that the input reaches all checks.
+// FuzzOpen mends the checksums of the trailer and the table, and expects the trailer's hash, so that the input
+// reaches all checks.
 func FuzzOpen(f *testing.F) {
 	for _, size := range []int{0, 10, blockContent + 1} {
 		d := disktest.New(1)
 		write(d.FS(), "a", content(size), 1000)
 		f.Add(d.Bytes("a"), int64(size/2))
+		compress(f, d.FS(), make([]byte, 8*size), everything)
+		f.Add(d.Bytes("a"), int64(4*size))
 	}
 	f.Fuzz(func(t *testing.T, data []byte, offset int64) {
 		var hash Hash
 		if len(data) >= trailerSize {
 			data, hash = mendTrailer(data), Hash(data[len(data)-trailerSize+8:])
+			end := int64(len(data) - trailerSize)
+			n := tableSize(int64(binary.LittleEndian.Uint32(data[end:])))
+			if data[len(data)-8] == compressedVersion && n <= end {
+				appendChecksum(data[end-n:end-checksumSize], 0) // in place
+			}
 		}
 		d := disktest.New(1)
 		d.Put("a", data)
@@ -211,13 +219,18 @@ func FuzzOpen(f *testing.F) {
 			return
 		}
 		p := make([]byte, file.Size())
-		if file.ReadAt(p, offset); file.Verify() != nil {
+		file.ReadAt(p, offset)
+		err = file.Verify()
+		if received := Receive(d.FS(), "c", file.Size(), hash, file.Raw()); (received == nil) != (err == nil) {
+			t.Fatalf("Verify returns %v, but Receive returns %v", err, received)
+		}
+		if err != nil {
 			return
 		}
 		_, err = file.ReadAt(p, 0)
 		must(t, err)
-		if write(d.FS(), "b", p, 1000); !bytes.Equal(d.Bytes("b"), data) {
-			t.Error("two valid files have the same content")
+		if plain, _ := write(d.FS(), "b", p, 1000); plain != hash || file.frames == nil && !bytes.Equal(d.Bytes("b"), data) {
+			t.Error("the same content has two hashes or two plain files")
 		}
 	})
 }

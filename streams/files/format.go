@@ -11,19 +11,20 @@ import (
 	"shoal/streams/disk"
 )
 
-// A file is a sequence of blocks and a trailer. All numbers are little-endian.
+// A plain file is a sequence of blocks and a trailer. All numbers are little-endian.
 //
 //	block:   content (4,092 bytes; fewer in the last block), checksum 4
 //	trailer: size of the content 8, hash 32, magic 8, version 4, checksum 4
 //
-// Every version must keep the size of the trailer and its last three fields.
+// Every version must keep the size of the trailer and its last three fields. See frames.go for compressed files.
 const (
 	blockSize    = disk.PageSize
 	checksumSize = 4
 	blockContent = blockSize - checksumSize
 	trailerSize  = 56
 	magic        = "shoalsea"
-	version      = 1
+	plainVersion = 1
+	maxSize      = 1 << 60 // of the content; keeps offsets from overflowing
 )
 
 // Hash identifies the content of a file. It is the SHA-256 of the blocks' checksums and the size. That
@@ -55,7 +56,7 @@ func blockCount(size int64) int64 { return (size + blockContent - 1) / blockCont
 // trailerOffset returns where the blocks of size bytes of content end.
 func trailerOffset(size int64) int64 { return size + blockCount(size)*checksumSize }
 
-func appendTrailer(b []byte, size int64, h Hash) []byte {
+func appendTrailer(b []byte, size int64, h Hash, version uint32) []byte {
 	start := len(b)
 	b = binary.LittleEndian.AppendUint64(b, uint64(size))
 	b = append(append(b, h[:]...), magic...)

@@ -35,7 +35,7 @@ func Remove(fs disk.FS, names ...string) error {
 }
 
 // RemoveUnfinished deletes the temporary files that a crash has left of names that begin with prefix.
-// No Writer for such a name may be open.
+// No Writer or Receive for such a name may be running.
 func RemoveUnfinished(fs disk.FS, prefix string) error {
 	names, err := fs.List()
 	if err != nil {

@@ -16,9 +16,10 @@ type Writer struct {
 	name   string
 	file   disk.File // nil after Commit or Abort
 	buf    []byte    // complete blocks, then the content of the open block
-	offset int64     // the position of buf in the file
+	offset int64     // the position of buf in a plain file
 	size   int64
 	hash   hash.Hash
+	packer packer
 	err    error
 }
 
@@ -30,6 +31,13 @@ func Create(fs disk.FS, name string) (*Writer, error) {
 	}
 	return &Writer{fs: fs, name: name, file: f, buf: buffers.Get().(*buffer)[:0], hash: sha256.New()}, nil
 }
+
+// Compress compresses the parts of the content for which wanted returns true. It changes neither the hash nor
+// the size or any offset of the content. Call it before the first Write.
+func (w *Writer) Compress(wanted func(offset, n int64) bool) { w.packer.wanted = wanted }
+
+// Saved returns the number of bytes that compression has saved. It is final after Commit.
+func (w *Writer) Saved() int64 { return w.packer.saved }
 
 // Size returns the number of bytes written, which is the offset of the next one for File.ReadAt.
 func (w *Writer) Size() int64 { return w.size }
@@ -56,9 +64,10 @@ func (w *Writer) endBlock() {
 	if len(w.buf) < bufferSize {
 		return
 	}
+	b, position := w.packer.pack(w.buf, w.offset)
 	// If the disk got the whole file at once, the syncs of the journal would wait behind it.
-	if _, w.err = w.file.WriteAt(w.buf, w.offset); w.err == nil {
-		w.err = w.file.Pace(w.offset, bufferSize)
+	if _, w.err = w.file.WriteAt(b, position); w.err == nil {
+		w.err = w.file.Pace(position, int64(len(b)))
 	}
 	w.buf, w.offset = w.buf[:0], w.offset+bufferSize
 }
@@ -74,7 +83,8 @@ func (w *Writer) Commit() (Hash, error) {
 		return Hash{}, w.err
 	}
 	h := finishHash(w.hash, w.size)
-	if _, err := w.file.WriteAt(appendTrailer(w.buf, w.size, h), w.offset); err != nil {
+	b, position := w.packer.pack(w.buf, w.offset)
+	if _, err := w.file.WriteAt(w.packer.appendEnd(b, w.size, h), position); err != nil {
 		return Hash{}, err
 	}
 	if err := w.file.Sync(); err != nil {

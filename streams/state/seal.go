@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"sort"
+
+	"shoal/streams/api"
 )
 
 // File describes the data file and the index file of one seal.
@@ -44,8 +46,11 @@ type Seal struct {
 	Files      []uint64 // files that the checkpoint refers to, sorted
 	Sources    []uint64 // compacted files, which ReadData copies from
 
-	parts []part
+	parts      []part
+	compressed []extent // the data of the streams that ask for compression, sorted
 }
+
+type extent struct{ start, end int64 }
 
 // part is the data of one chunk.
 type part struct {
@@ -67,7 +72,11 @@ func (s *State) seal(compact []uint64) *Seal {
 		}
 	}
 	for _, st := range s.Streams() {
+		start := seal.DataSize
 		st.seal(seal, file, moving)
+		if st.Config.Compression == api.CompressionS2 && seal.DataSize > start {
+			seal.compressed = append(seal.compressed, extent{start, seal.DataSize})
+		}
 	}
 	file.Live, s.files[file.ID] = file.Size, file
 	maps.DeleteFunc(s.files, func(_ uint64, f *File) bool { return f.Live == 0 })
@@ -135,6 +144,13 @@ func (s *Seal) add(c *chunk, from []place, file *File) {
 	s.DataSize += int64(dataSize(c.rows))
 	c.tableSize, c.rows, c.data = len(s.Index)-int(c.tableOff), nil, nil
 	file.Size += c.weight
+}
+
+// WantsCompression reports whether any of the n bytes at off in the data file belongs to a stream that asks
+// for compression.
+func (s *Seal) WantsCompression(off, n int64) bool {
+	i := sort.Search(len(s.compressed), func(i int) bool { return s.compressed[i].end > off })
+	return i < len(s.compressed) && s.compressed[i].start < off+n
 }
 
 // ReadData fills p with the contents of the data file at off. It uses read for the files in Sources.
