@@ -29,6 +29,13 @@ const (
 // Message is a message between replicas. It must not be changed.
 type Message = *pb.Message
 
+// Envelope carries a message from one node to another.
+type Envelope struct {
+	Group   uint32
+	Health  uint8 // flags that describe the sender; its owner defines them
+	Message Message
+}
+
 // Options configure a replica.
 type Options struct {
 	// Group separates the groups that share a journal.
