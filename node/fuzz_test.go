@@ -1,12 +1,10 @@
 package node
 
 import (
-	"io"
 	"net"
 	"sync"
 	"testing"
 
-	"shoal/node/transport"
 	"shoal/wire/wiretest"
 )
 
@@ -40,8 +38,8 @@ func FuzzClient(f *testing.F) {
 		two := scriptedClient(n)
 		for step := int(split)%64 + 1; len(a)+len(b) > 0; {
 			i, k := min(step, len(a)), min(step, len(b))
-			one.feed(a[:i])
-			two.feed(b[:k])
+			one.Feed(a[:i])
+			two.Feed(b[:k])
 			a, b = a[i:], b[k:]
 		}
 		closeAll(t, n, one, two)
@@ -60,53 +58,16 @@ type scriptedConn struct {
 	once   sync.Once
 }
 
-func scriptedClient(n *Node) *scriptedConn {
-	p := newScriptedConn()
-	if n.clients.ServeConn(p) == nil {
-		<-p.idle
-	}
-	return p
-}
-
-func (p *scriptedConn) Read(b []byte) (int, error) {
-	for len(p.rest) == 0 {
-		select {
-		case p.idle <- struct{}{}:
-		default:
+func scriptedClient(n *Node) *wiretest.Script {
+	return wiretest.NewScript(func(nc net.Conn) {
+		if n.clients.ServeConn(nc) != nil {
+			nc.Close()
 		}
-		select {
-		case p.rest = <-p.input:
-		case <-p.closed:
-			return 0, io.EOF
-		}
-	}
-	n := copy(b, p.rest)
-	p.rest = p.rest[n:]
-	return n, nil
-}
-
-func (p *scriptedConn) Close() error {
-	p.once.Do(func() { close(p.closed) })
-	return nil
-}
-
-// feed returns when the reader has executed b. It reports whether the connection is still open.
-func (p *scriptedConn) feed(b []byte) bool {
-	select {
-	case p.input <- b:
-	case <-p.closed:
-		return false
-	}
-	select {
-	case <-p.idle:
-		return true
-	case <-p.closed:
-		return false
-	}
+	})
 }
 
 // closeAll closes the connections, and checks that no reader panicked and no session state remains.
-func closeAll(t *testing.T, n *Node, conns ...*scriptedConn) {
+func closeAll(t *testing.T, n *Node, conns ...*wiretest.Script) {
 	t.Helper()
 	for _, p := range conns {
 		p.Close()
@@ -119,10 +80,4 @@ func closeAll(t *testing.T, n *Node, conns ...*scriptedConn) {
 	if subs := n.Index("").Subscriptions; subs != 0 || s.Routes != 0 || s.CacheBytes != 0 {
 		t.Fatalf("%d subscriptions, %d routes and %d bytes of cache are left", subs, s.Routes, s.CacheBytes)
 	}
-}
-
-func newScriptedConn() *scriptedConn {
-	p := &scriptedConn{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
-	p.Conn = transport.ToWriter(&p.sent)
-	return p
 }

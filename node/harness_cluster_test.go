@@ -119,13 +119,6 @@ func waitForInterest(t testing.TB, n *Node, subscriptions int) {
 	})
 }
 
-// routeHandshake returns the CONNECT and INFO of a nats-server with the given ID in cluster C.
-func routeHandshake(id string) string {
-	return fmt.Sprintf(`CONNECT {"echo":true,"headers":true,"name":"%[1]s","cluster":"C","lnoc":true,"ln":true}`+"\r\n"+
-		`INFO {"server_id":"%[1]s","server_name":"%[1]s","version":"2.15.2","proto":3,"host":"127.0.0.1","port":1,`+
-		`"headers":true,"cluster":"C","lnoc":true,"ln":true,"connect_urls":["10.0.0.1:4222"]}`+"\r\n", id)
-}
-
 // dialRoute connects to the cluster port, reads INFO and writes send.
 func dialRoute(t testing.TB, n *Node, send string) *wiretest.Conn {
 	t.Helper()
@@ -140,18 +133,5 @@ func dialRoute(t testing.TB, n *Node, send string) *wiretest.Conn {
 // interest.
 func joinRoute(t testing.TB, n *Node, id string, interest ...string) *wiretest.Conn {
 	t.Helper()
-	p := dialRoute(t, n, routeHandshake(id))
-	p.Want("PING\r\n")
-	p.Send("PONG\r\n")
-	got := make(map[string]bool)
-	for range interest {
-		got[p.Line()] = true
-	}
-	for _, line := range interest {
-		if !got[line] {
-			t.Fatalf("announced %v, want %q", got, line)
-		}
-	}
-	p.Sync()
-	return p
+	return dialRoute(t, n, wiretest.RouteHandshake(id)).FinishRoute(interest...)
 }

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net"
 	"runtime"
-	"sync"
 	"testing"
 	"time"
 
@@ -16,49 +14,19 @@ import (
 	"shoal/wire/wiretest"
 )
 
-// startGuessing sends wrong passwords and tokens from an address; see startGuessingAt. If user is empty, each
-// attempt uses a new name.
+// startGuessing sends wrong passwords and tokens from an address until the test ends. It returns once the
+// limiter marks the address as suspect. If user is empty, each attempt uses a new name.
 func startGuessing(t *testing.T, n *Node, ip, user string) {
 	t.Helper()
-	startGuessingAt(t, n.Addr(), ip, n.tuning.loginLimiter, func(i int) string {
+	wiretest.Guess(t, dialerFrom(ip).DialContext, n.Addr(), func(i int) string {
 		name := cmp.Or(user, fmt.Sprint("x", i))
 		return fmt.Sprintf(`CONNECT {"user":%q,"pass":"wrong%d","auth_token":"wrong%d"}`+"\r\n", name, i, i)
 	})
-}
-
-// startGuessingAt sends failing logins from an address until the test ends, without waiting for responses. It
-// returns once the limiter marks the address as suspect.
-func startGuessingAt(t *testing.T, port net.Addr, ip string, f *auth.Limiter, line func(i int) string) {
-	t.Helper()
-	stop := make(chan struct{})
-	var guessing sync.WaitGroup
-	guessing.Go(func() {
-		for i := 0; ; i++ {
-			select {
-			case <-stop:
-				return
-			case <-time.After(5 * time.Millisecond):
-			}
-			nc, err := dialerFrom(ip).Dial("tcp", port.String())
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			io.WriteString(nc, line(i))
-			guessing.Go(func() {
-				io.Copy(io.Discard, nc) // ends with the connection
-				nc.Close()
-			})
-		}
-	})
-	t.Cleanup(func() {
-		close(stop)
-		guessing.Wait()
-	})
-	wiretest.Eventually(t, "the address is suspect", func() bool { return f.IsSuspect(ip, time.Now()) })
+	limiter := n.tuning.loginLimiter
+	wiretest.Eventually(t, "the address is suspect", func() bool { return limiter.IsSuspect(ip, time.Now()) })
 	// At the threshold, the address would stop and start being suspect in the middle of a login.
 	for range 10 {
-		f.RecordFailure(ip, time.Now())
+		limiter.RecordFailure(ip, time.Now())
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"shoal/wire/wiretest"
 )
 
 // TestPushedMessagesThroughImports sends JetStream push messages from a peer to an exporting account.
@@ -20,7 +22,7 @@ func TestPushedMessagesThroughImports(t *testing.T) {
 		},
 		Cluster: ClusterOptions{Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true},
 	})
-	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\n")
+	p := dialRoute(t, n, wiretest.RouteHandshake("X")+"PONG\r\n")
 	long := "orders.of.a.customer.with.a.long.name"
 	const ack = "$JS.ACK.S.C.1.1.1.17.4"
 	for i, tt := range []struct{ user, subject string }{

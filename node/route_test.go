@@ -15,7 +15,7 @@ func TestRouteAcceptsLongLines(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, Options{MaxControlLine: 1 << 20, Cluster: ClusterOptions{
 		Name: "C", Host: "127.0.0.1", Port: RandomPort, NoGossip: true}})
-	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\n")
+	p := dialRoute(t, n, wiretest.RouteHandshake("X")+"PONG\r\n")
 	readUntil(p, "PING")
 	p.Send("RMSG $G " + strings.Repeat("a", 1<<20) + " 2\r\nhi\r\n" +
 		"RMSG $G a |" + strings.Repeat(" "+strings.Repeat("q", 4000), 1000) + " 2\r\nhi\r\nPING\r\n")
@@ -201,7 +201,7 @@ func TestManyLocalQueues(t *testing.T) {
 	}
 	c := dial(t, n, send)
 	c.Sync()
-	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\n")
+	p := dialRoute(t, n, wiretest.RouteHandshake("X")+"PONG\r\n")
 	for range 3 { // later messages use the cache
 		p.Send("RMSG $G p | other" + queues + " 0\r\n\r\n")
 		got := make(map[string]bool)

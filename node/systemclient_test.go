@@ -104,7 +104,7 @@ func TestOversizedResponseKeepsRoute(t *testing.T) {
 	e := new(echoService)
 	n := startPeer(t, "n", ClusterOptions{Name: "C"}, nil, withService(e))
 	e.waitReady(t)
-	p := dialRoute(t, n, routeHandshake("X")+"PONG\r\nRS+ $SYS long\r\nPING\r\n")
+	p := dialRoute(t, n, wiretest.RouteHandshake("X")+"PONG\r\nRS+ $SYS long\r\nPING\r\n")
 	readUntil(p, "PONG")
 	if e.client.Publish("long", nil, func() []byte { return make([]byte, pubsub.MaxRoutedPayload+1) }) {
 		t.Error("the oversized message was sent")

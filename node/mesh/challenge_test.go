@@ -6,16 +6,13 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
 
-	"shoal/node/auth"
 	"shoal/node/transport"
 	"shoal/wire"
 	"shoal/wire/wiretest"
@@ -315,11 +312,12 @@ func TestPeerBesideGuessers(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := startPeer(t, "n", ClusterOptions{Name: "C", User: "u", Password: string(hash), NoGossip: true}, nil)
-	guessAt(t, m.Addr(), "127.0.0.1", m.logins, func(i int) string {
+	wiretest.Guess(t, testNet.DialContext, m.Addr(), func(i int) string {
 		return fmt.Sprintf(`CONNECT {"user":"u","pass":"wrong%d","name":"X","cluster":"C"}`+"\r\n", i)
 	})
+	wiretest.Eventually(t, "the address is suspect", func() bool { return m.logins.IsSuspect("127.0.0.1", time.Now()) })
 	for range 2 {
-		p := dialRoute(t, m, strings.Replace(natsHandshake("Y"), "CONNECT {", `CONNECT {"user":"u","pass":"opensesame",`, 1))
+		p := dialRoute(t, m, strings.Replace(wiretest.RouteHandshake("Y"), "CONNECT {", `CONNECT {"user":"u","pass":"opensesame",`, 1))
 		p.Conn.SetReadDeadline(time.Now().Add(wiretest.Timeout))
 		if line, _ := p.Reader.ReadString('\n'); line == "PING\r\n" {
 			return
@@ -363,7 +361,7 @@ func TestHashedPassword(t *testing.T) {
 func TestNatsServerNeedsPassword(t *testing.T) {
 	t.Parallel()
 	m := startPeer(t, "n", secretCluster(), nil)
-	p := dialRoute(t, m, strings.Replace(natsHandshake("X"), "CONNECT {", `CONNECT {"user":"u","pass":"opensesame",`, 1))
+	p := dialRoute(t, m, strings.Replace(wiretest.RouteHandshake("X"), "CONNECT {", `CONNECT {"user":"u","pass":"opensesame",`, 1))
 	p.Want("PING\r\n")
 	p.Send("PONG\r\n")
 	p.Sync()
@@ -380,36 +378,4 @@ func TestNatsServerNeedsPassword(t *testing.T) {
 	if received == "" {
 		t.Error("nothing was heard")
 	}
-}
-
-// guessAt sends wrong logins until the test ends, without waiting for responses. It returns when the address
-// is suspect.
-func guessAt(t *testing.T, port net.Addr, ip string, f *auth.Limiter, line func(i int) string) {
-	t.Helper()
-	stop := make(chan struct{})
-	var guessing sync.WaitGroup
-	guessing.Go(func() {
-		for i := 0; ; i++ {
-			select {
-			case <-stop:
-				return
-			case <-time.After(5 * time.Millisecond):
-			}
-			nc, err := testNet.DialContext(context.Background(), "tcp", port.String())
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			io.WriteString(nc, line(i))
-			guessing.Go(func() {
-				io.Copy(io.Discard, nc) // ends with the connection
-				nc.Close()
-			})
-		}
-	})
-	t.Cleanup(func() {
-		close(stop)
-		guessing.Wait()
-	})
-	wiretest.Eventually(t, "the address is suspect", func() bool { return f.IsSuspect(ip, time.Now()) })
 }

@@ -99,24 +99,24 @@ func runPeerInput(t *testing.T, input, choices []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var tapes []*tape
+	var scripts []*wiretest.Script
 	var sessions []*pubsub.Session
-	must := func(p *tape, text string) {
+	must := func(p *wiretest.Script, text string) {
 		t.Helper()
-		if !p.feed([]byte(text)) {
+		if !p.Feed([]byte(text)) {
 			t.Fatalf("closed after %.200q", text)
 		}
 	}
 	for _, l := range listeners {
 		p, s := playClient(m)
-		tapes, sessions = append(tapes, p), append(sessions, s)
+		scripts, sessions = append(scripts, p), append(sessions, s)
 		must(p, strings.Replace(wiretest.ConnectQuiet, "{", `{"user":"`+l.account+`",`, 1)+l.subscribe)
 	}
 	r, _ := playRoute(m)
-	must(r, natsHandshake("X")+"PONG\r\n")
+	must(r, wiretest.RouteHandshake("X")+"PONG\r\n")
 	publish := func() {
 		for i, l := range listeners {
-			must(tapes[i], l.publish)
+			must(scripts[i], l.publish)
 		}
 	}
 	publish()
@@ -131,7 +131,7 @@ func runPeerInput(t *testing.T, input, choices []byte) {
 		choices = choices[:1000] // limits the run time
 	}
 	must(r, wiretest.Routed(choices, owed))
-	r.feed(bytes.ReplaceAll(input, []byte("OWED"), []byte(owed)))
+	r.Feed(bytes.ReplaceAll(input, []byte("OWED"), []byte(owed)))
 	publish()
 	for range 3 { // a trace may cause further traces
 		pending := g.pending
@@ -148,18 +148,18 @@ func runPeerInput(t *testing.T, input, choices []byte) {
 		}
 	}
 	local.Close()
-	closeAll(t, m, append(tapes, r)...)
-	checkTape(t, r, wire.FromRoute, nil)
-	for i, p := range tapes {
-		checkTape(t, p, wire.FromServer, sids[i])
+	closeAll(t, m, append(scripts, r)...)
+	checkOutput(t, r, wire.FromRoute, nil)
+	for i, p := range scripts {
+		checkOutput(t, p, wire.FromServer, sids[i])
 	}
 }
 
-// checkTape checks that a connection got whole operations, and a client only messages for its subscriptions.
-func checkTape(t *testing.T, tape *tape, role wire.Role, sids []string) {
+// checkOutput checks that a connection got whole operations, and a client only messages for its subscriptions.
+func checkOutput(t *testing.T, script *wiretest.Script, role wire.Role, sids []string) {
 	t.Helper()
 	p := wire.Parser{Role: role, Headers: true, MaxControlLine: 32 << 20}
-	for text := []byte(tape.sent.String()); len(text) > 0; {
+	for text := []byte(script.String()); len(text) > 0; {
 		k, err := p.Next(text)
 		op := &p.Op
 		if err == nil && k == 0 {

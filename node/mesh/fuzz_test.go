@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"io"
 	"net"
 	"slices"
 	"sync"
@@ -15,7 +14,7 @@ import (
 // FuzzRoute sends arbitrary route input, whole and byte by byte, while a client subscribes. Nothing may panic
 // or leak.
 func FuzzRoute(f *testing.F) {
-	hello := natsHandshake("X")
+	hello := wiretest.RouteHandshake("X")
 	for _, seed := range []string{
 		"PONG\r\nRS+ $G a.b\r\nRS+ $G a.b q 3\r\nRMSG $G a.b 2\r\nhi\r\nRS- $G a.b\r\nRS- $G a.b q\r\n",
 		"PONG\r\nRMSG $G a.b + r q1 q2 2\r\nhi\r\nHMSG $G a.b | q2 12 14\r\nNATS/1.0\r\n\r\nhi\r\nLMSG l $G a.b 0 0\r\n\r\n",
@@ -32,13 +31,13 @@ func FuzzRoute(f *testing.F) {
 	f.Fuzz(func(t *testing.T, hello, rest []byte) {
 		for _, step := range []int{1 << 20, 1} {
 			c, _ := playClient(m)
-			if !c.feed([]byte(wiretest.ConnectQuiet + "SUB a.b q 1\r\nSUB > 2\r\n")) {
+			if !c.Feed([]byte(wiretest.ConnectQuiet + "SUB a.b q 1\r\nSUB > 2\r\n")) {
 				t.Fatal("the client was closed")
 			}
 			r, _ := playRoute(m)
 			for _, part := range [][]byte{hello, rest} {
 				for chunk := range slices.Chunk(part, step) {
-					r.feed(chunk)
+					r.Feed(chunk)
 				}
 			}
 			closeAll(t, m, r, c)
@@ -46,8 +45,8 @@ func FuzzRoute(f *testing.F) {
 	})
 }
 
-// tape is a connection that the test feeds read by read. It records all that it is sent.
-type tape struct {
+// script is a connection that the test feeds read by read. It records all that it is sent.
+type script struct {
 	net.Conn // receives
 
 	sent   wiretest.Log
@@ -58,17 +57,16 @@ type tape struct {
 	once   sync.Once
 }
 
-// play starts the session that open makes on a new tape.
-func play(m *Mesh, open func(net.Conn) *pubsub.Session) (*tape, *pubsub.Session) {
-	p := &tape{input: make(chan []byte), idle: make(chan struct{}, 1), closed: make(chan struct{})}
-	p.Conn = transport.ToWriter(&p.sent)
-	s := open(p)
-	m.engine.Goroutines.Go(func() { s.Serve(nil) })
-	<-p.idle
+// play starts the session that open makes on a scripted connection.
+func play(m *Mesh, open func(net.Conn) *pubsub.Session) (p *wiretest.Script, s *pubsub.Session) {
+	p = wiretest.NewScript(func(nc net.Conn) {
+		s = open(nc)
+		m.engine.Goroutines.Go(func() { s.Serve(nil) })
+	})
 	return p, s
 }
 
-func playRoute(m *Mesh) (*tape, *pubsub.Session) {
+func playRoute(m *Mesh) (*wiretest.Script, *pubsub.Session) {
 	return play(m, func(nc net.Conn) *pubsub.Session {
 		r := m.newRoute(nc, nil)
 		r.greet()
@@ -76,47 +74,10 @@ func playRoute(m *Mesh) (*tape, *pubsub.Session) {
 	})
 }
 
-func (p *tape) Read(b []byte) (int, error) {
-	for len(p.rest) == 0 {
-		select {
-		case p.idle <- struct{}{}:
-		default:
-		}
-		select {
-		case p.rest = <-p.input:
-		case <-p.closed:
-			return 0, io.EOF
-		}
-	}
-	n := copy(b, p.rest)
-	p.rest = p.rest[n:]
-	return n, nil
-}
-
-func (p *tape) Close() error {
-	p.once.Do(func() { close(p.closed) })
-	return nil
-}
-
-// feed returns when the reader has executed b. It reports whether the connection is still open.
-func (p *tape) feed(b []byte) bool {
-	select {
-	case p.input <- b:
-	case <-p.closed:
-		return false
-	}
-	select {
-	case <-p.idle:
-		return true
-	case <-p.closed:
-		return false
-	}
-}
-
-// closeAll closes the tapes, and checks that nothing has panicked and that nothing of their sessions is left.
-func closeAll(t *testing.T, m *Mesh, tapes ...*tape) {
+// closeAll closes the scripts, and checks that nothing has panicked and that nothing of their sessions is left.
+func closeAll(t *testing.T, m *Mesh, scripts ...*wiretest.Script) {
 	t.Helper()
-	for _, p := range tapes {
+	for _, p := range scripts {
 		p.Close()
 	}
 	m.engine.Goroutines.Wait()
@@ -129,7 +90,7 @@ func closeAll(t *testing.T, m *Mesh, tapes ...*tape) {
 	}
 }
 
-func playClient(m *Mesh) (*tape, *pubsub.Session) {
+func playClient(m *Mesh) (*wiretest.Script, *pubsub.Session) {
 	return play(m, func(nc net.Conn) *pubsub.Session { return &openClient(m, nc).Session })
 }
 

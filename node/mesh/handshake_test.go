@@ -30,9 +30,9 @@ func TestRouteHandshakeErrors(t *testing.T) {
 		{name: "no ID", send: `CONNECT {"cluster":"C"}` + "\r\n" + `INFO {"cluster":"C"}` + "\r\n"},
 		{name: "its own name", send: `CONNECT {"cluster":"C"}` + "\r\n" + `INFO {"server_id":"X","server_name":"n","cluster":"C"}` + "\r\n",
 			want: "-ERR 'Duplicate server name \"n\"'\r\n"},
-		{name: "unknown verb", send: natsHandshake("X") + "SUB foo 1\r\n", want: "PING\r\n-ERR 'Unknown Protocol Operation'\r\n"},
-		{name: "malformed interest", send: natsHandshake("X") + "RS+ $G foo q\r\n", want: "PING\r\n"},
-		{name: "malformed message", send: natsHandshake("X") + "RMSG $G foo bar baz 2\r\nhi\r\n", want: "PING\r\n"},
+		{name: "unknown verb", send: wiretest.RouteHandshake("X") + "SUB foo 1\r\n", want: "PING\r\n-ERR 'Unknown Protocol Operation'\r\n"},
+		{name: "malformed interest", send: wiretest.RouteHandshake("X") + "RS+ $G foo q\r\n", want: "PING\r\n"},
+		{name: "malformed message", send: wiretest.RouteHandshake("X") + "RMSG $G foo bar baz 2\r\nhi\r\n", want: "PING\r\n"},
 		{name: "no password", send: `CONNECT {"cluster":"C"}` + "\r\n", want: "-ERR 'Authorization Violation'\r\n",
 			cluster: ClusterOptions{User: "u", Password: "p"}},
 		{name: "wrong password", send: `CONNECT {"cluster":"C","user":"u","pass":"q"}` + "\r\n", want: "-ERR 'Authorization Violation'\r\n",
@@ -63,7 +63,7 @@ func TestAnnouncements(t *testing.T) {
 	}
 	b.Sync() // B gets no announcement, because A will dial it
 	// A server that dials after an announcement sets gossip_mode, and is not announced again.
-	c := dialRoute(t, m, strings.Replace(natsHandshake("C"), `"server_id"`, `"gossip_mode":1,"server_id"`, 1))
+	c := dialRoute(t, m, strings.Replace(wiretest.RouteHandshake("C"), `"server_id"`, `"gossip_mode":1,"server_id"`, 1))
 	c.Want("PING\r\n")
 	c.Send("PONG\r\n")
 	c.Sync()
@@ -138,11 +138,11 @@ func TestDuplicateRoute(t *testing.T) {
 	m := startLone(t)
 	p := joinRoute(t, m, "X")
 	// The peer is the arbiter. It closes a second connection, or accepts it if the first is dead.
-	second := dialRoute(t, m, natsHandshake("X"))
+	second := dialRoute(t, m, wiretest.RouteHandshake("X"))
 	second.Want("PING\r\n")
 	second.Conn.Close()
 	p.Sync()
-	third := dialRoute(t, m, natsHandshake("X"))
+	third := dialRoute(t, m, wiretest.RouteHandshake("X"))
 	third.Want("PING\r\n")
 	third.Send("PONG\r\n")
 	third.Sync()
@@ -158,7 +158,7 @@ func TestGoodbyeIsFinal(t *testing.T) {
 	m := startLone(t)
 	other := joinRoute(t, m, "A")
 	p := joinRoute(t, m, "X")
-	second := dialRoute(t, m, natsHandshake("X"))
+	second := dialRoute(t, m, wiretest.RouteHandshake("X"))
 	second.Want("PING\r\n")
 	p.Send(`INFO {"server_id":"X","server_name":"X","cluster":"C","shoal":{"proto":3,"leaving":true}}` + "\r\n")
 	p.Sync()

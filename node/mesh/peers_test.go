@@ -92,13 +92,6 @@ func wantFullDelivery(t testing.TB, nodes []*Mesh, subs []*wiretest.Conn) {
 	}
 }
 
-// natsHandshake returns the CONNECT and INFO of a dialing nats-server in cluster C.
-func natsHandshake(id string) string {
-	return fmt.Sprintf(`CONNECT {"echo":true,"headers":true,"name":"%[1]s","cluster":"C","lnoc":true,"ln":true}`+"\r\n"+
-		`INFO {"server_id":"%[1]s","server_name":"%[1]s","version":"2.15.2","proto":3,"host":"127.0.0.1","port":1,`+
-		`"headers":true,"cluster":"C","lnoc":true,"ln":true,"connect_urls":["10.0.0.1:4222"]}`+"\r\n", id)
-}
-
 // startLone runs a node of cluster C without peers.
 func startLone(t testing.TB, tune ...func(*Mesh)) *Mesh {
 	return startPeer(t, "n", ClusterOptions{Name: "C"}, nil, tune...)
@@ -117,20 +110,7 @@ func dialRoute(t testing.TB, m *Mesh, send string) *wiretest.Conn {
 // joinRoute registers a route as a nats-server, and expects the given interest lines.
 func joinRoute(t testing.TB, m *Mesh, id string, interest ...string) *wiretest.Conn {
 	t.Helper()
-	p := dialRoute(t, m, natsHandshake(id))
-	p.Want("PING\r\n")
-	p.Send("PONG\r\n")
-	got := make(map[string]bool)
-	for range interest {
-		got[p.Line()] = true
-	}
-	for _, line := range interest {
-		if !got[line] {
-			t.Fatalf("announced %v, want %q", got, line)
-		}
-	}
-	p.Sync()
-	return p
+	return dialRoute(t, m, wiretest.RouteHandshake(id)).FinishRoute(interest...)
 }
 
 // secretCluster returns the options of a cluster with a password.

@@ -5,6 +5,7 @@
 //	c.Want(wiretest.Msg("a", "1", "hi"))
 //
 // [Eventually] polls for a condition, [Log] collects log output, and [Routed] generates hostile route traffic.
+// [RouteHandshake] acts as a nats-server, [Script] controls each read of a server, and [Guess] sends wrong logins.
 //
 // Start with conn.go.
 package wiretest
