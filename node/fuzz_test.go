@@ -2,7 +2,6 @@ package node
 
 import (
 	"net"
-	"sync"
 	"testing"
 
 	"shoal/wire/wiretest"
@@ -44,18 +43,6 @@ func FuzzClient(f *testing.F) {
 		}
 		closeAll(t, n, one, two)
 	})
-}
-
-// scriptedConn is a connection whose reads the test supplies one by one. It records all writes.
-type scriptedConn struct {
-	net.Conn // handles writes
-
-	sent   wiretest.Log
-	input  chan []byte
-	rest   []byte        // unread part of the last input
-	idle   chan struct{} // signaled when the reader waits for input
-	closed chan struct{}
-	once   sync.Once
 }
 
 func scriptedClient(n *Node) *wiretest.Script {

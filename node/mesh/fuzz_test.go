@@ -3,7 +3,6 @@ package mesh
 import (
 	"net"
 	"slices"
-	"sync"
 	"testing"
 
 	"shoal/node/pubsub"
@@ -43,18 +42,6 @@ func FuzzRoute(f *testing.F) {
 			closeAll(t, m, r, c)
 		}
 	})
-}
-
-// script is a connection that the test feeds read by read. It records all that it is sent.
-type script struct {
-	net.Conn // receives
-
-	sent   wiretest.Log
-	input  chan []byte
-	rest   []byte        // of the last input
-	idle   chan struct{} // gets a value when the reader wants more
-	closed chan struct{}
-	once   sync.Once
 }
 
 // play starts the session that open makes on a scripted connection.
