@@ -4,6 +4,7 @@ package api
 const (
 	CodeAccountResources             Code = 10002
 	CodeBadRequest                   Code = 10003
+	CodeNoPeers                      Code = 10005
 	CodeUnavailable                  Code = 10008
 	CodeClusterRequired              Code = 10010
 	CodeConsumerCreateFailed         Code = 10012
@@ -27,8 +28,10 @@ const (
 	CodeNoMessage                    Code = 10037
 	CodeRequestNotEmpty              Code = 10038
 	CodeNotEnabledForAccount         Code = 10039
+	CodePeerNotMember                Code = 10040
 	CodeRestoreSubscribeFailed       Code = 10042
 	CodeSequenceNotFound             Code = 10043
+	CodeServerNotMember              Code = 10044
 	CodeSourceConsumerFailed         Code = 10045
 	CodeSourceMsgSize                Code = 10046
 	CodeInsufficientStorage          Code = 10047
@@ -51,6 +54,7 @@ const (
 	CodeWrongLastMsgID               Code = 10070
 	CodeWrongLastSequence            Code = 10071
 	CodeReplicasNotSupported         Code = 10074
+	CodePeerRemap                    Code = 10075
 	CodeNotEnabled                   Code = 10076
 	CodeStoreFailed                  Code = 10077
 	CodeDeliverWildcards             Code = 10079
@@ -81,11 +85,15 @@ const (
 	CodeMaxBytesRequired             Code = 10113
 	CodeMaxExpiresTooShort           Code = 10115
 	CodeBackoffTooLong               Code = 10116
+	CodeStreamOffline                Code = 10118
 	CodeMaxAckPendingTooLarge        Code = 10121
 	CodeMaxBytesTooLarge             Code = 10122
+	CodeMoveAndScale                 Code = 10123
+	CodeMoveInProgress               Code = 10124
 	CodeMaxBatchTooLarge             Code = 10125
 	CodeConsumerNameSeparators       Code = 10127
 	CodeStreamNameSeparators         Code = 10128
+	CodeNoMove                       Code = 10129
 	CodeRestoreNameInUse             Code = 10130
 	CodeFilterMismatch               Code = 10131
 	CodeConsumerNamesDiffer          Code = 10132
@@ -172,6 +180,7 @@ const (
 	CodeFlowAckMaxDeliver            Code = 10222
 	CodeScheduleTimeZone             Code = 10223
 	CodeStreamIdentityMismatch       Code = 10225
+	CodeScaleInProgress              Code = 10226
 	CodeSourceHeader                 Code = 10227
 	CodeSourceStalled                Code = 10228
 )

@@ -128,12 +128,6 @@ type Alternate struct {
 	Cluster string `json:"cluster"`
 }
 
-// ClusterInfo names the node that leads a stream or consumer.
-type ClusterInfo struct {
-	Name   string `json:"name,omitempty"`
-	Leader string `json:"leader,omitempty"`
-}
-
 // SourceInfo describes the progress of a mirror or source.
 type SourceInfo struct {
 	Name              string             `json:"name"`
