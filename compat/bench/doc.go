@@ -15,7 +15,7 @@
 // when probes on the benchmark subject reach all subscribers. announceOnce describes the row that
 // measures the propagation of subscriptions.
 //
-// With --streams the rows of streamrows.go run instead, each time on a new server with an empty store.
+// With --streams the rows of streamrows.go run instead, each time on new servers with empty stores.
 // Package streamload generates their load.
 //
 // The exit status is 0 if all floors are met, 1 if the benchmark could not run, 2 for a usage

@@ -59,8 +59,11 @@ func procFile(pid int, name string) string { return filepath.Join("/proc", strco
 func peakRSS(pid int) int64 { return statusKiB(pid, "VmHWM:") }
 
 // statusKiB returns a size from the status file of a process.
-func statusKiB(pid int, key string) int64 {
-	text, err := os.ReadFile(procFile(pid, "status"))
+func statusKiB(pid int, key string) int64 { return readKiB(procFile(pid, "status"), key) }
+
+// readKiB returns a size from a file in /proc, or 0.
+func readKiB(path, key string) int64 {
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return 0
 	}
@@ -111,4 +114,20 @@ func describeMachine(root string) string {
 	}
 	return fmt.Sprintf("%d cores %s, Linux %s, %s, shoal %s", runtime.NumCPU(), model,
 		strings.TrimSpace(string(kernel)), runtime.Version(), commit)
+}
+
+// cpu returns the CPU time of all servers.
+func (c cluster) cpu() (sum time.Duration) {
+	for _, s := range c {
+		sum += processCPU(s.pid())
+	}
+	return sum
+}
+
+// rss returns the resident memory of all servers in KiB.
+func (c cluster) rss() (sum int64) {
+	for _, s := range c {
+		sum += statusKiB(s.pid(), "VmRSS:")
+	}
+	return sum
 }

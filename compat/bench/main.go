@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 const (
@@ -37,6 +38,9 @@ type options struct {
 	nats    string
 	before  string
 	root    string
+
+	idleStreams int
+	idleSetup   time.Duration
 }
 
 // Lock the main goroutine to the main thread. It starts all children, and each child dies with the thread
@@ -72,7 +76,8 @@ all subscriptions of the first. One message per subscription verifies the count.
 
 --streams measures durable streams instead, against nats-server with its defaults
 and with sync_interval: always. The stores are in $TMPDIR, which must be on a
-real disk. With --quick each row runs once, on a tenth of the data.
+real disk. With --quick each row runs once, on a tenth of the data. Rows that
+begin with R3 run on three nodes: --only ^R3 selects them, --only '^[^R]' the rest.
 
 Exit status: 0 all floors met, 1 the benchmark could not run, 2 wrong usage,
 3 a floor was missed, 4 a server had a delivery fault.
@@ -83,7 +88,9 @@ func parseFlags(args []string) (options, error) {
 	var o options
 	var only string
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
-	fs.BoolVar(&o.streams, "streams", false, "measure the rows for streams, about four minutes")
+	fs.BoolVar(&o.streams, "streams", false, "measure the rows for streams, about ten minutes")
+	fs.IntVar(&o.idleStreams, "idle_streams", defaultIdleStreams, "streams of the idle rows, with 50 consumers each")
+	fs.DurationVar(&o.idleSetup, "idle_setup", 2*time.Minute, "`time` that a server gets to create them")
 	fs.BoolVar(&o.alone, "alone", false, "with --streams: leave out nats-server, for profiling or with --before")
 	fs.BoolVar(&o.quick, "quick", false, "seven rows, three pairs, about two minutes")
 	fs.BoolVar(&o.json, "json", false, "one JSON line per row on stdout instead of the table")
@@ -120,6 +127,9 @@ func parseFlags(args []string) (options, error) {
 		o.pairs = 5
 	case o.pairs < 1 || o.pairs > 100:
 		return o, errors.New("--pairs must be from 1 to 100")
+	}
+	if o.idleStreams < 1 || o.idleSetup <= 0 {
+		return o, errors.New("--idle_streams and --idle_setup must be positive")
 	}
 	if o.procs < 1 || o.procs > 1024 {
 		return o, errors.New("--procs must be from 1 to 1024")

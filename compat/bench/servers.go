@@ -48,6 +48,7 @@ type launch struct {
 	node      bool    // the server is part of a mesh
 	peers     cluster // the nodes in its --routes
 	config    string  // text of its config file, if any
+	ports     []int   // for clients, routes and monitoring; nil picks free ones
 }
 
 // build makes the two servers and the load generator.
@@ -161,10 +162,12 @@ func (b *bench) tryStart(ctx context.Context, l launch) (*server, error) {
 }
 
 // spawn starts the process and does not wait for anything.
-func (b *bench) spawn(l launch) (*server, error) {
-	ports, err := freePorts(3)
-	if err != nil {
-		return nil, err
+func (b *bench) spawn(l launch) (_ *server, err error) {
+	ports := l.ports
+	if ports == nil {
+		if ports, err = freePorts(3); err != nil {
+			return nil, err
+		}
 	}
 	b.starts++
 	s := &server{

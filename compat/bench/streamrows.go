@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 type streamRow struct {
 	name    string
 	figures []figure
+	nodes   int  // the number of servers and of replicas; 0 means one
 	always  bool // nats-server also runs with sync_interval: always
 	once    bool // the setup takes too long to repeat
 	// run returns a value for each figure.
@@ -53,14 +55,29 @@ var streamRows = []streamRow{
 	{name: "start after kill -9, 5 M messages", once: true, run: (*trial).restart,
 		figures: []figure{{unit: "ms", lazy: target{0.2, 0.5}}}},
 	{name: "idle, 2,000 streams, 100,000 consumers", once: true, run: (*trial).idle,
-		figures: []figure{{unit: "CPU ms/s", lazy: target{0.1, 0.3}}, {unit: "RSS MiB", lazy: target{0.1, 0.3}}, {unit: "s to create"}}},
+		figures: []figure{{unit: "CPU ms/s", lazy: target{0.1, 0.3}}, {unit: "RSS MiB", lazy: target{0.1, 0.3}}, {unit: "s to create"}, {unit: "consumers created"}}},
+
+	{name: "R3 publish 128 B, window 256", nodes: 3, run: publishing(1, 1, 128, 256),
+		figures: []figure{{unit: perSecond, lazy: target{1.5, 1.1}}, {unit: cpuPerItem, lazy: target{0.2, 0.4}}}},
+	{name: "R3 publish 128 B, window 4,096", nodes: 3, run: publishing(1, 1, 128, 4096),
+		figures: []figure{{unit: perSecond, lazy: target{3.5, 2}}, {unit: cpuPerItem, lazy: target{0.2, 0.4}}}},
+	{name: "R3 16 clients, 100 streams", nodes: 3, run: publishing(16, 100, 128, 16),
+		figures: []figure{{unit: perSecond, lazy: target{12, 6}}, {unit: cpuPerItem}}},
+	{name: "R3 publish 1 KiB, window 256", nodes: 3, run: publishing(1, 1, 1<<10, 256),
+		figures: []figure{{unit: perSecond, lazy: target{1, 0.8}}, {unit: cpuPerItem}}},
+	{name: "R3 publish 16 KiB, window 256", nodes: 3, run: publishing(1, 1, 16<<10, 256),
+		figures: []figure{{unit: perSecond, lazy: target{1, 0.8}}, {unit: cpuPerItem}}},
+	{name: "R3 fetch 500, acknowledge each", nodes: 3, run: (*trial).fetch,
+		figures: []figure{{unit: perSecond, lazy: target{3, 1.5}}, {unit: cpuPerItem}}},
+	{name: "R3 create 100 streams", nodes: 3, run: (*trial).create,
+		figures: []figure{{unit: "ms", lazy: target{0.05, 0.2}}}},
+	{name: "R3 idle, 2,000 streams, 100,000 consumers", nodes: 3, once: true, run: (*trial).idle,
+		figures: []figure{{unit: "CPU ms/s", lazy: target{0.05, 0.2}}, {unit: "RSS MiB", lazy: target{0.05, 0.2}}, {unit: "s to create"}, {unit: "consumers created"}}},
 }
 
 const (
 	warmUpTime  = 300 * time.Millisecond
 	publishTime = 1500 * time.Millisecond
-	settleTime  = 5 * time.Second
-	idleTime    = 5 * time.Second
 )
 
 // numbered returns n names that start with prefix.
@@ -72,9 +89,33 @@ func numbered(prefix string, n int) []string {
 	return list
 }
 
-// createStream creates a stream whose subject is its name.
-func createStream(c *streamload.Conn, name string) error {
-	return c.CreateStream(name, fmt.Sprintf(`"subjects":[%q]`, name))
+// createStreams creates streams one at a time. The subject of each is its name.
+func (t *trial) createStreams(c *streamload.Conn, names ...string) error {
+	for _, name := range names {
+		if err := c.CreateStream(name, fmt.Sprintf(`"subjects":[%q],"num_replicas":%d`, name, t.nodes)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepare creates streams and moves the clients to the leader of the first.
+func (t *trial) prepare(names ...string) error {
+	if err := t.createStreams(t.conn, names...); err != nil {
+		return err
+	}
+	if err := t.moveToLeader("STREAM.INFO." + names[0]); err != nil {
+		return err
+	}
+	return t.expectMessages(0, names...) // a leader's interest reaches this node before its response
+}
+
+func (t *trial) create() ([]float64, error) {
+	names, began := numbered("orders", 100), time.Now()
+	if err := t.createStreams(t.conn, names...); err != nil {
+		return nil, err
+	}
+	return []float64{time.Since(began).Seconds() * 1e3}, t.expectMessages(0, names...)
 }
 
 // scaled returns the size of a data set.
@@ -86,13 +127,13 @@ func (t *trial) scaled(n int) int {
 }
 
 // onClients runs work on n new connections concurrently.
-func (t *trial) onClients(n int, work func(i int, c *streamload.Conn) error) error {
+func (t *trial) onClients(ctx context.Context, n int, work func(i int, c *streamload.Conn) error) error {
 	errs := make([]error, n)
 	var clients sync.WaitGroup
 	for i := range n {
 		clients.Go(func() {
 			var c *streamload.Conn
-			if c, errs[i] = t.dial(); errs[i] == nil {
+			if c, errs[i] = t.dial(ctx); errs[i] == nil {
 				defer c.Close()
 				errs[i] = work(i, c)
 			}
@@ -102,11 +143,11 @@ func (t *trial) onClients(n int, work func(i int, c *streamload.Conn) error) err
 	return errors.Join(errs...)
 }
 
-// throughput runs work, which returns a number of messages. It returns their rate and the server's CPU time for each.
+// throughput runs work, which returns a number of messages. It returns their rate and the servers' CPU time for each.
 func (t *trial) throughput(work func() (int, error)) ([]float64, error) {
-	began, cpu := time.Now(), processCPU(t.server.pid())
+	began, cpu := time.Now(), t.servers.cpu()
 	n, err := work()
-	cpu = processCPU(t.server.pid()) - cpu
+	cpu = t.servers.cpu() - cpu
 	return []float64{float64(n) / time.Since(began).Seconds(), cpu.Seconds() * 1e6 / float64(n)}, err
 }
 
@@ -130,15 +171,13 @@ func (t *trial) expectMessages(want int, streams ...string) error {
 func publishing(clients, streams, size, window int) func(*trial) ([]float64, error) {
 	return func(t *trial) ([]float64, error) {
 		subjects := numbered("orders", streams)
-		for _, name := range subjects {
-			if err := createStream(t.conn, name); err != nil {
-				return nil, err
-			}
+		if err := t.prepare(subjects...); err != nil {
+			return nil, err
 		}
 		total := 0
 		publish := func(d time.Duration) (sum int, err error) {
 			counts := make([]int, clients)
-			err = t.onClients(clients, func(i int, c *streamload.Conn) (err error) {
+			err = t.onClients(t.ctx, clients, func(i int, c *streamload.Conn) (err error) {
 				first := i * streams / clients
 				rotated := slices.Concat(subjects[first:], subjects[:first])
 				counts[i], err = c.Publish(streamload.Publishing{Subjects: rotated, Size: size, Window: window, Duration: d})
@@ -163,7 +202,7 @@ func publishing(clients, streams, size, window int) func(*trial) ([]float64, err
 
 // fill creates the stream "orders" with count messages of 128 bytes.
 func (t *trial) fill(count int) error {
-	if err := createStream(t.conn, "orders"); err != nil {
+	if err := t.prepare("orders"); err != nil {
 		return err
 	}
 	_, err := t.conn.Publish(streamload.Publishing{Subjects: []string{"orders"}, Size: 128, Window: 4096, Count: count})
@@ -175,7 +214,13 @@ func (t *trial) fetch() ([]float64, error) {
 	if err := t.fill(count); err != nil {
 		return nil, err
 	}
-	return t.throughput(func() (int, error) { return count, t.conn.Fetch("orders", count, 500) })
+	if err := t.conn.CreateConsumer("orders", "worker"); err != nil {
+		return nil, err
+	}
+	if err := t.moveToLeader("CONSUMER.INFO.orders.worker"); err != nil {
+		return nil, err
+	}
+	return t.throughput(func() (int, error) { return count, t.conn.Fetch("orders", "worker", count, 500) })
 }
 
 // put writes 1,000 keys in turn.
@@ -223,35 +268,4 @@ func (t *trial) restart() ([]float64, error) {
 	}
 	err := t.expectMessages(count, "orders")
 	return []float64{time.Since(began).Seconds() * 1e3}, err
-}
-
-// idle measures a server with empty streams and durable pull consumers that no client uses.
-func (t *trial) idle() ([]float64, error) {
-	const clients = 8
-	streams, consumers := numbered("orders", t.scaled(2000)), numbered("worker", 50)
-	began := time.Now()
-	err := t.onClients(clients, func(i int, c *streamload.Conn) error {
-		for ; i < len(streams); i += clients {
-			if err := createStream(c, streams[i]); err != nil {
-				return err
-			}
-			for _, name := range consumers {
-				if err := c.CreateConsumer(streams[i], name); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	setup, pid := time.Since(began), t.server.pid()
-	if err := sleep(t.ctx, settleTime); err != nil {
-		return nil, err
-	}
-	cpu := processCPU(pid)
-	err = sleep(t.ctx, idleTime)
-	cpu = processCPU(pid) - cpu
-	return []float64{cpu.Seconds() * 1e3 / idleTime.Seconds(), float64(statusKiB(pid, "VmRSS:")) / 1024, setup.Seconds()}, err
 }

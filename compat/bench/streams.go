@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"syscall"
 	"time"
 
 	"shoal/compat/internal/streamload"
@@ -58,15 +56,14 @@ func (b *bench) runStreams(ctx context.Context, root string) (int, error) {
 // measureStreams runs one row and returns a result for each of its figures.
 func (b *bench) measureStreams(ctx context.Context, row streamRow) ([]streamResult, error) {
 	store := filepath.Join(b.dir, "store")
-	config := func(extra string) string { return fmt.Sprintf("jetstream { store_dir: %q%s }\n", store, extra) }
-	servers := []launch{{name: shoalServer, bin: b.shoal, config: config("")}}
+	servers := []launch{{name: shoalServer, bin: b.shoal}}
 	if b.opts.before != "" {
-		servers = append(servers, launch{name: beforeServer, bin: b.opts.before, config: config("")})
+		servers = append(servers, launch{name: beforeServer, bin: b.opts.before})
 	}
 	if !b.opts.alone {
-		servers = append(servers, launch{name: lazyServer, bin: b.nats, config: config("")})
+		servers = append(servers, launch{name: lazyServer, bin: b.nats})
 		if row.always {
-			servers = append(servers, launch{name: alwaysServer, bin: b.nats, config: config(", sync_interval: always")})
+			servers = append(servers, launch{name: alwaysServer, bin: b.nats})
 		}
 	}
 	var results []streamResult
@@ -75,7 +72,7 @@ func (b *bench) measureStreams(ctx context.Context, row streamRow) ([]streamResu
 	}
 	for round := range b.opts.pairs {
 		for _, i := range order(round, len(servers)) {
-			t := &trial{ctx: ctx, bench: b, launch: servers[i]}
+			t := &trial{ctx: ctx, bench: b, launch: servers[i], store: store, nodes: max(row.nodes, 1)}
 			values, err := t.run(row)
 			if err = errors.Join(err, os.RemoveAll(store)); err != nil {
 				return nil, fmt.Errorf("%s: %s: %w", row.name, t.launch.name, err)
@@ -89,58 +86,4 @@ func (b *bench) measureStreams(ctx context.Context, row streamRow) ([]streamResu
 		}
 	}
 	return results, nil
-}
-
-// trial is one run of a row on a new server with an empty store.
-type trial struct {
-	ctx    context.Context
-	bench  *bench
-	launch launch
-	server *server
-	conn   *streamload.Conn
-}
-
-func (t *trial) run(row streamRow) ([]float64, error) {
-	syscall.Sync() // otherwise this server pays for the writes of the previous one
-	defer t.kill()
-	if err := t.start(); err != nil {
-		return nil, err
-	}
-	return row.run(t)
-}
-
-func (t *trial) dial() (*streamload.Conn, error) {
-	return streamload.Dial(t.ctx, "127.0.0.1:"+strconv.Itoa(t.server.port))
-}
-
-// start starts the server and waits until it serves streams.
-func (t *trial) start() (err error) {
-	if t.server, err = t.bench.spawn(t.launch); err != nil {
-		return err
-	}
-	for deadline := time.Now().Add(recoveryTimeout); time.Now().Before(deadline); {
-		if t.conn, err = t.dial(); err == nil {
-			if _, err = t.conn.Call("INFO", ""); err == nil {
-				return nil
-			}
-			t.conn.Close()
-		}
-		if line, dead := t.server.dead(); dead {
-			return fmt.Errorf("the server exited: %s", line)
-		}
-		if err := sleep(t.ctx, 2*time.Millisecond); err != nil {
-			return err
-		}
-	}
-	return fmt.Errorf("no streams within %v: %v", recoveryTimeout, err)
-}
-
-func (t *trial) kill() {
-	if t.server != nil {
-		_ = t.server.cmd.Process.Kill()
-		<-t.server.exited
-	}
-	if t.conn != nil {
-		t.conn.Close()
-	}
 }

@@ -55,15 +55,12 @@ func (m Msg) checkNumber(n int) error {
 	return nil
 }
 
-// Fetch reads the count messages of a stream through a new durable consumer, one batch at a time, and acknowledges
+// Fetch reads the count messages of a stream through a pull consumer, one batch at a time, and acknowledges
 // each. It returns when the server has processed all acknowledgements.
-func (c *Conn) Fetch(stream string, count, batch int) error {
-	if err := c.CreateConsumer(stream, "fetch"); err != nil {
-		return err
-	}
+func (c *Conn) Fetch(stream, consumer string, count, batch int) error {
 	for n := range count {
 		if n%batch == 0 {
-			c.Send("$JS.API.CONSUMER.MSG.NEXT."+stream+".fetch", n, fmt.Appendf(nil, `{"batch":%d,"expires":%d}`, min(batch, count-n), 30*time.Second))
+			c.Send("$JS.API.CONSUMER.MSG.NEXT."+stream+"."+consumer, n, fmt.Appendf(nil, `{"batch":%d,"expires":%d}`, min(batch, count-n), 30*time.Second))
 		}
 		m, err := c.Next()
 		if err != nil {
@@ -75,7 +72,7 @@ func (c *Conn) Fetch(stream string, count, batch int) error {
 		c.Respond(m, NoReply, []byte("+ACK"))
 	}
 	for deadline := time.Now().Add(ioTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if left, err := c.Backlog(stream, "fetch"); left == 0 {
+		if left, err := c.Backlog(stream, consumer); left == 0 {
 			return err
 		}
 	}
