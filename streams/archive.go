@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -19,8 +18,9 @@ const maxOpenFiles = 128
 
 // archive reads sealed files. It serves a seal from memory until the seal is installed.
 type archive struct {
-	fs  disk.FS
-	log *slog.Logger
+	fs       disk.FS
+	group    uint32
+	onDamage func(fileID, error) // gets the first damage in each file
 
 	mu       sync.Mutex // guards the fields below; never held during I/O
 	listed   map[fileID]listing
@@ -48,9 +48,9 @@ type openFile struct {
 	users int // archive.open counts as one
 }
 
-func newArchive(fs disk.FS, log *slog.Logger) *archive {
+func newArchive(fs disk.FS, group uint32, onDamage func(fileID, error)) *archive {
 	return &archive{
-		fs: fs, log: log, saved: map[fileID]int64{},
+		fs: fs, group: group, onDamage: onDamage, saved: map[fileID]int64{},
 		listed: map[fileID]listing{}, open: map[fileID]*openFile{}, damaged: map[fileID]bool{}, pins: map[uint64]uint64{},
 	}
 }
@@ -96,7 +96,7 @@ func (a *archive) openListed(id fileID) (*files.File, error) {
 	a.mu.Lock()
 	l := a.listed[id]
 	a.mu.Unlock()
-	f, err := files.Open(a.fs, id.name(), l.Hash)
+	f, err := files.Open(a.fs, id.name(a.group), l.Hash)
 	if err == nil {
 		a.noteSaved(id, f.Saved())
 	}
@@ -185,18 +185,26 @@ func (a *archive) verify(id fileID) bool {
 	return true
 }
 
-// noteDamage logs the first damage in a file. It closes the file, so that the next read finds a restored copy.
+// isDamage reports whether err means that a file is missing or has the wrong content.
+func isDamage(err error) bool {
+	return errors.Is(err, disk.ErrDamaged) || errors.Is(err, disk.ErrForeign) || errors.Is(err, disk.ErrVersion)
+}
+
+// noteDamage reports the first damage in a file. It closes the file, so that the next read finds a restored copy.
 func (a *archive) noteDamage(id fileID, err error) {
 	a.closeFile(id)
-	if !errors.Is(err, disk.ErrDamaged) && !errors.Is(err, disk.ErrForeign) && !errors.Is(err, disk.ErrVersion) {
+	if !isDamage(err) {
 		return
 	}
 	a.mu.Lock()
-	known := a.damaged[id]
-	a.damaged[id] = true
+	_, isListed := a.listed[id]
+	isNew := isListed && !a.damaged[id]
+	if isNew {
+		a.damaged[id] = true
+	}
 	a.mu.Unlock()
-	if !known {
-		a.log.Error("cannot read a stream file", "error", err)
+	if isNew {
+		a.onDamage(id, err)
 	}
 }
 
@@ -204,6 +212,19 @@ func (a *archive) isDamaged(id fileID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.damaged[id]
+}
+
+// damagedFiles returns the files that have failed a check.
+func (a *archive) damagedFiles() manifest {
+	return slices.DeleteFunc(a.list(), func(l listing) bool { return !a.isDamaged(l.ID) })
+}
+
+// isReclaimed reports whether a file of an installed seal is gone because the log has made it useless.
+func (a *archive) isReclaimed(id fileID) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	_, isListed := a.listed[id]
+	return !isListed && id.Seal <= a.lastSeal-uint64(len(a.pending))
 }
 
 func (a *archive) addSeal(index uint64, seal *state.Seal) {
@@ -245,7 +266,7 @@ func (a *archive) isPinned(file uint64) bool {
 func (a *archive) install(m manifest) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	seal := m[len(m)-1].ID.Seal
+	seal := m.seal()
 	for _, l := range m {
 		a.size += l.Size - a.listed[l.ID].Size
 		a.listed[l.ID] = l
@@ -267,7 +288,7 @@ func (a *archive) list() manifest {
 func (a *archive) remove(ids ...fileID) error {
 	for _, id := range ids {
 		a.closeFile(id)
-		if err := a.fs.Remove(id.name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := a.fs.Remove(id.name(a.group)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("delete a stream file: %w", err)
 		}
 		a.mu.Lock()
@@ -292,11 +313,13 @@ func (a *archive) sizes() (written, unwritten int64) {
 func (a *archive) addStats(s *Stats) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s.Files, s.FileBytes, s.Seals = len(a.listed), a.size, a.lastSeal-uint64(len(a.pending))
+	s.Files += len(a.listed)
+	s.FileBytes += a.size
+	s.Seals += a.lastSeal - uint64(len(a.pending))
 	for id, n := range a.saved {
 		s.FileBytes -= min(n, a.listed[id].Size) // 0 until the file is listed
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(a.damaged), fileID.compare) {
-		s.Damaged = append(s.Damaged, a.fs.Path(id.name()))
+		s.Damaged = append(s.Damaged, a.fs.Path(id.name(a.group)))
 	}
 }

@@ -19,7 +19,7 @@ type cleanup struct {
 // planCleanup selects the files that the next seal compacts. The selection goes into the log, so it may depend
 // on local conditions.
 func (s *sealer) planCleanup(all []state.File) {
-	if c := s.cleanup.Load(); c != nil && len(c.files) > 0 {
+	if c := s.cleanup.Load(); c != nil && len(c.files) > 0 || !s.replica.IsLeader() {
 		return
 	}
 	var c cleanup

@@ -27,3 +27,10 @@ func (c *clock) advance(wall time.Time) {
 	}
 	c.now, c.at = max(c.now, c.wall), at
 }
+
+// follow advances a follower's clock. It keeps a jump for a later leadership, unless the log has made that jump too.
+func (c *clock) follow(logged int64, wall time.Time) {
+	if c.advance(wall); logged >= c.now-maxDrift {
+		c.now, c.jumped = max(c.now, logged), 0
+	}
+}

@@ -19,7 +19,7 @@ func TestCompression(t *testing.T) {
 			r.verify("T", 80)
 			var stored []byte
 			for _, name := range r.names() {
-				if strings.HasPrefix(name, filePrefix) {
+				if strings.HasPrefix(name, filePrefix(FileGroup)) {
 					stored = append(stored, r.disk.Bytes(name)...)
 				}
 			}

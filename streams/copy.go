@@ -8,7 +8,9 @@ import (
 
 // Copy stores messages from another stream or a backup, and waits until they are synced. It returns the number of
 // messages before the first refusal, and its reason. Later messages may be stored unless they have an Origin.
-func (e *Engine) Copy(s *Stream, messages []Pub) (stored int, err *api.Error) {
+func (e *Engine) Copy(s *Stream, messages []Pub) (int, *api.Error) {
+	var stored int
+	var err *api.Error
 	p := e.NewPublisher(func(results []Result) {
 		for i := 0; i < len(results) && err == nil; i++ {
 			if err = results[i].Err; err == nil {

@@ -11,6 +11,8 @@ import (
 
 	"shoal/streams/api"
 	"shoal/streams/disk"
+	"shoal/streams/group"
+	"shoal/streams/journal"
 	"shoal/streams/state"
 )
 
@@ -33,6 +35,10 @@ var (
 	ErrNoMessage = errors.New("no message found")
 	// ErrClosed is the result of a read after Close.
 	ErrClosed = errors.New("the stream store is closed")
+	// ErrNotLeader is the result of a call that only the leader of a group can carry out.
+	ErrNotLeader = group.ErrNotLeader
+	// ErrJournal matches an error of [Open] if the journal is damaged or missing. See [SetAside].
+	ErrJournal = errors.New("the journal is unusable")
 )
 
 // Options configures an engine. Only Dir or FS is required.
@@ -49,6 +55,14 @@ type Options struct {
 	// 128 MiB.
 	MaxQueued int
 
+	// Network connects the replicas of shared groups. It is nil on a node that is in no cluster.
+	Network Network
+	// Tick is the time between heartbeats. An election begins after 10 to 20 of them. The default is 50 ms.
+	Tick time.Duration
+
+	// OnChange reports that a stream of a replica was created, updated or deleted. With a nil stream, the replica's
+	// leader, members or health have changed, and all its handles may be new. It must not block. Open calls it too.
+	OnChange func(*Replica, *Stream)
 	// OnRepublish receives the messages of one write whose streams have a republish setting, before their results.
 	OnRepublish func([]Republished)
 	// OnBatchAbandoned reports an atomic batch that was dropped before its commit.
@@ -89,12 +103,13 @@ func Wait(propose func(done func(Result))) Result {
 // Engine holds the streams of a node.
 type Engine struct {
 	opts     Options
-	dir      *disk.Dir   // nil with Options.FS
-	replicas [2]*replica // by api.Storage
-	catalog  *catalog
+	dir      *disk.Dir // nil with Options.FS
+	journal  *journal.Journal
+	roster   roster
+	replicas atomic.Pointer[[]*Replica] // sorted by group; replaced under the roster's lock
+	local    *registry
 	meter    meter
 	failure  atomic.Pointer[error]
-	running  sync.WaitGroup
 	close    func() error
 }
 
@@ -104,11 +119,16 @@ func Open(opts Options) (*Engine, error) {
 	opts.Log = cmp.Or(opts.Log, slog.New(slog.DiscardHandler))
 	opts.SealSize = cmp.Or(opts.SealSize, 32<<20)
 	opts.MaxQueued = cmp.Or(opts.MaxQueued, 128<<20)
+	opts.Tick = cmp.Or(opts.Tick, 50*time.Millisecond)
 	opts.Batch.setDefaults()
+	if opts.OnChange == nil {
+		opts.OnChange = func(*Replica, *Stream) {}
+	}
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	e := &Engine{opts: opts, catalog: newCatalog()}
+	e := &Engine{opts: opts, local: newRegistry()}
+	e.roster.turn = make(chan struct{}, 1)
 	e.close = sync.OnceValue(e.shutDown)
 	if opts.FS == nil {
 		dir, err := disk.Open(opts.Dir)
@@ -117,19 +137,15 @@ func Open(opts Options) (*Engine, error) {
 		}
 		e.dir, e.opts.FS = dir, dir
 	}
-	for storage := range e.replicas {
-		e.replicas[storage] = newReplica(e, api.Storage(storage))
-	}
-	durable := e.replicas[api.StorageFile]
-	if err := durable.recover(); err != nil {
+	if err := e.recover(); err != nil {
 		e.Close()
 		return nil, err
 	}
+	durable := e.Replica(FileGroup)
 	durable.forgetVolatile()
-	for _, r := range e.replicas {
-		e.running.Go(r.run)
+	for _, r := range e.Replicas() {
+		r.start()
 	}
-	e.running.Go(durable.store.sealer.run)
 	Wait(func(done func(Result)) { durable.note(nil, nil, done) })
 	if err := e.Err(); err != nil {
 		e.Close()
@@ -142,15 +158,15 @@ func Open(opts Options) (*Engine, error) {
 func (e *Engine) Close() error { return e.close() }
 
 func (e *Engine) shutDown() (err error) {
-	for _, r := range e.replicas {
-		r.queue.close()
+	e.roster.close()
+	for _, r := range e.Replicas() {
+		r.requestStop()
 	}
-	e.running.Wait()
-	for _, r := range e.replicas {
-		r.machine.stop()
-		if r.store != nil {
-			err = errors.Join(err, r.store.close())
-		}
+	for _, r := range e.Replicas() {
+		r.close()
+	}
+	if e.journal != nil {
+		err = e.journal.Close()
 	}
 	if e.dir != nil {
 		err = errors.Join(err, e.dir.Close())
@@ -171,28 +187,41 @@ func (e *Engine) fail(err error) {
 	if !e.failure.CompareAndSwap(nil, &err) {
 		return
 	}
-	for _, r := range e.replicas {
-		r.queue.close()
+	for _, r := range e.Replicas() {
+		r.requestStop()
 	}
 	if e.opts.OnFailure != nil {
 		e.opts.OnFailure(err)
 	}
 }
 
-// SetLimits limits the bytes in an account's streams, or in all streams if the name is empty. A negative limit
-// means none. The limits apply to later publishes.
+// SetLimits calls [Replica.SetLimit] for the two local groups.
 func (e *Engine) SetLimits(account string, maxMemory, maxStorage int64) {
-	for storage, limit := range [...]int64{api.StorageFile: maxStorage, api.StorageMemory: maxMemory} {
-		e.replicas[storage].propose(nil, deferrable, true, nil, func(b []byte) []byte { return state.AppendLimit(b, account, limit) })
+	e.Replica(FileGroup).SetLimit(account, maxStorage)
+	e.Replica(MemoryGroup).SetLimit(account, maxMemory)
+}
+
+// SetLimit limits the bytes in an account's streams, or in all streams if the name is empty. A negative limit
+// means none. The limit applies to later publishes. The call has no effect on a follower.
+func (r *Replica) SetLimit(account string, limit int64) {
+	r.propose(nil, deferrable, true, nil, func(b []byte) []byte { return state.AppendLimit(b, account, limit) })
+}
+
+// CreateStream calls [Replica.CreateStream] for the local group of the stream's storage.
+func (e *Engine) CreateStream(account string, config *api.StreamConfig, created time.Time, done func(Result)) {
+	r := e.Replica(MemoryGroup)
+	if config.Storage == api.StorageFile {
+		r = e.Replica(FileGroup)
 	}
+	r.CreateStream(account, config, created, done)
 }
 
 // CreateStream creates a stream from a validated configuration. A zero created means now. The result has the
 // new stream, or the error 10058 if the name is taken.
-func (e *Engine) CreateStream(account string, config *api.StreamConfig, created time.Time, done func(Result)) {
-	r, name := e.replicas[min(config.Storage, api.StorageMemory)], streamName{account, config.Name}
+func (r *Replica) CreateStream(account string, config *api.StreamConfig, created time.Time, done func(Result)) {
+	name := streamName{account, config.Name}
 	raw, err := encodeConfig(config)
-	if err == nil && !e.catalog.reserve(name) {
+	if err == nil && !r.registry.reserve(name) {
 		err = api.CodeStreamNameInUse.Err()
 	}
 	if err != nil {
@@ -200,7 +229,7 @@ func (e *Engine) CreateStream(account string, config *api.StreamConfig, created 
 		return
 	}
 	finish := func(result Result) {
-		if e.catalog.unreserve(name); result.Err == nil {
+		if r.registry.unreserve(name); result.Err == nil {
 			result.Stream, result.Seq = r.streams[result.Seq], 0
 		}
 		if done != nil {

@@ -117,7 +117,7 @@ func TestUnusableFiles(t *testing.T) {
 				t.Errorf("%s %s: the files %v became %v", fault, name, before, after)
 			}
 		}
-		for _, name := range []string{"journal", fileID{1, dataFile}.name(), fileID{1, indexFile}.name(), fileID{1, checkpointFile}.name()} {
+		for _, name := range []string{"journal", fileID{1, dataFile}.name(FileGroup), fileID{1, indexFile}.name(FileGroup), fileID{1, checkpointFile}.name(FileGroup)} {
 			data := r.disk.Bytes(name)
 			for fault, damage := range map[string]func(*rig){
 				"missing":   func(c *rig) { c.disk.FS().Remove(name) },
@@ -133,8 +133,8 @@ func TestUnusableFiles(t *testing.T) {
 		}
 
 		c := r.clone()
-		c.disk.Put(fileID{9, dataFile}.name(), []byte("x"))
-		expect(c, "newer", fileID{9, dataFile}.name(), disk.ErrForeign)
+		c.disk.Put(fileID{9, dataFile}.name(FileGroup), []byte("x"))
+		expect(c, "newer", fileID{9, dataFile}.name(FileGroup), disk.ErrForeign)
 
 		c = r.clone()
 		for _, name := range c.names() {
@@ -175,11 +175,11 @@ func TestLockedStore(t *testing.T) {
 
 func TestDamageIsNeverSkipped(t *testing.T) {
 	simulate(t, Options{}, func(t *testing.T, r *rig) {
-		s, name := r.create(api.StreamConfig{Name: "S"}), fileID{1, dataFile}.name()
+		s, name := r.create(api.StreamConfig{Name: "S"}), fileID{1, dataFile}.name(FileGroup)
 		r.fill(s, 20)
 		r.disk.FlipBit(name, 8*14000)
-		r.disk.FlipBit(fileID{1, checkpointFile}.name(), 100) // a new seal replaces it
-		s.DeleteMsg(10, true, nil)                            // must not lead to a compaction
+		r.disk.FlipBit(fileID{1, checkpointFile}.name(FileGroup), 100) // a new seal replaces it
+		s.DeleteMsg(10, true, nil)                                     // must not lead to a compaction
 		pass(time.Minute)
 		equal(t, fmt.Sprint(r.Stats().Damaged), fmt.Sprint([]string{r.disk.FS().Path(name)}))
 		r.powerCut()
@@ -239,7 +239,7 @@ func FuzzManifest(f *testing.F) {
 		check(t, err)
 		equal(t, bytes.Equal(again.encode(), m.encode()), true)
 		for _, l := range m {
-			id, _ := parseFileName(l.ID.name())
+			_, id, _ := parseFileName(l.ID.name(FileGroup))
 			equal(t, id, l.ID)
 		}
 	})

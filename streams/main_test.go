@@ -103,8 +103,13 @@ func (r *rig) fill(s *Stream, n int) {
 // verify checks that the stream has n intact messages from fill.
 func (r *rig) verify(name string, n int) {
 	r.t.Helper()
+	r.verifyStream(r.Stream("A", name), n)
+}
+
+func (r *rig) verifyStream(s *Stream, n int) {
+	r.t.Helper()
 	var b Batch
-	check(r.t, r.Stream("A", name).Read(&b, nil, 0, 0, 0))
+	check(r.t, s.Read(&b, nil, 0, 0, 0))
 	equal(r.t, len(b.Msgs), n)
 	for _, m := range b.Msgs {
 		if string(m.Payload) != payloadOf(m.Seq) || m.Subject != fmt.Sprint("s.", m.Seq%10) {

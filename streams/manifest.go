@@ -5,18 +5,15 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"shoal/streams/files"
 	"shoal/streams/state"
 )
 
-const (
-	groupID         = 1
-	filePrefix      = "g1-"
-	manifestVersion = 1
-)
+const manifestVersion = 1
+
+// filePrefix returns the start of the names of a group's sealed files.
+func filePrefix(group uint32) string { return fmt.Sprintf("g%d-", group) }
 
 // The kinds of files that a seal writes.
 const (
@@ -33,19 +30,21 @@ type fileID struct {
 	Kind uint8
 }
 
-func (id fileID) name() string {
-	return fmt.Sprintf("%s%010d.%s", filePrefix, id.Seal, fileSuffixes[id.Kind])
+func (id fileID) name(group uint32) string {
+	return fmt.Sprintf("%s%010d.%s", filePrefix(group), id.Seal, fileSuffixes[id.Kind])
 }
 
 func (id fileID) compare(other fileID) int {
 	return cmp.Or(cmp.Compare(id.Seal, other.Seal), cmp.Compare(id.Kind, other.Kind))
 }
 
-func parseFileName(name string) (fileID, bool) {
-	number, suffix, _ := strings.Cut(strings.TrimPrefix(name, filePrefix), ".")
-	seal, _ := strconv.ParseUint(number, 10, 64)
-	id := fileID{seal, uint8(max(0, slices.Index(fileSuffixes[:], suffix)))}
-	return id, id.name() == name
+func parseFileName(name string) (group uint32, id fileID, ok bool) {
+	var suffix string
+	if _, err := fmt.Sscanf(name, "g%d-%d.%s", &group, &id.Seal, &suffix); err != nil {
+		return 0, id, false
+	}
+	id.Kind = uint8(max(0, slices.Index(fileSuffixes[:], suffix)))
+	return group, id, id.name(group) == name
 }
 
 // listing is a line of a manifest.
@@ -82,4 +81,21 @@ func parseManifest(b []byte) (manifest, error) {
 		return nil, fmt.Errorf("%w: invalid file list", state.ErrMalformed)
 	}
 	return m, nil
+}
+
+// find returns the listing of a file.
+func (m manifest) find(id fileID) (listing, bool) {
+	i, ok := slices.BinarySearchFunc(m, id, func(l listing, id fileID) int { return l.ID.compare(id) })
+	if !ok {
+		return listing{}, false
+	}
+	return m[i], true
+}
+
+// seal returns the number of the last seal, or 0.
+func (m manifest) seal() uint64 {
+	if len(m) == 0 {
+		return 0
+	}
+	return m[len(m)-1].ID.Seal
 }

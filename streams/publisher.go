@@ -45,7 +45,7 @@ func (p *Publisher) Add(s *Stream, m *Pub) *api.Error {
 
 // Flush starts to write the added messages. Call it after the last Add of a burst, so that they share a sync.
 func (p *Publisher) Flush() {
-	for _, r := range p.engine.replicas {
+	for _, r := range p.engine.Replicas() {
 		r.queue.flush()
 	}
 }

@@ -99,6 +99,7 @@ type queue struct {
 	frugal    atomic.Bool
 	unflushed atomic.Bool // a publish was added since the last flush
 	pool      sync.Pool
+	epoch     atomic.Uint64 // of the handles that may propose; 0 refuses all. It is set under mu.
 
 	mu      sync.Mutex // guards the fields below; never held during I/O
 	drafts  []*draft
@@ -131,6 +132,18 @@ func signal(c chan struct{}) {
 
 func (q *queue) wake() { signal(q.ready) }
 
+// admits reports whether s may propose. A nil s stands for the replica itself.
+func (q *queue) admits(s *Stream) bool {
+	epoch := q.epoch.Load()
+	return epoch != 0 && (s == nil || s.epoch == epoch)
+}
+
+func (q *queue) setEpoch(epoch uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.epoch.Store(epoch)
+}
+
 // open returns the draft for the next record. The caller holds mu.
 func (q *queue) open() *draft {
 	if n := len(q.drafts); n > 0 {
@@ -149,7 +162,7 @@ func (q *queue) open() *draft {
 func (q *queue) publish(w waiter, reply []byte, record func([]byte) []byte) *api.Error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.closed {
+	if q.closed || !q.admits(w.stream) {
 		return api.CodeUnavailable.Err()
 	}
 	d := q.open()
@@ -165,16 +178,16 @@ func (q *queue) publish(w waiter, reply []byte, record func([]byte) []byte) *api
 }
 
 func (q *queue) flush() {
-	if q.unflushed.Swap(false) {
+	if q.unflushed.Load() && q.unflushed.Swap(false) {
 		q.wake()
 	}
 }
 
-// add adds a record regardless of the limit. It returns false if the queue is closed.
+// add adds a record regardless of the limit. It returns false if the queue is closed or does not admit the stream.
 func (q *queue) add(w waiter, urgent bool, record func([]byte) []byte) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.closed {
+	if q.closed || !q.admits(w.stream) {
 		return false
 	}
 	d := q.open()

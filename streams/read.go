@@ -8,12 +8,12 @@ import (
 )
 
 func query[T any](s *Stream, f func() (T, error)) (v T, err error) {
-	err = s.replica.machine.query(func() error { v, err = f(); return err })
+	err = s.machine.query(func() error { v, err = f(); return err })
 	return v, err
 }
 
 func locked[T any](s *Stream, f func() T) (v T) {
-	s.replica.machine.with(func() { v = f() })
+	s.machine.with(func() { v = f() })
 	return v
 }
 
@@ -66,12 +66,12 @@ func (s *Stream) LastSeqs(filters []string, upTo uint64) ([]uint64, error) {
 // Read replaces the contents of b with matching messages, starting at from. A limit of 0 means none. maxBytes
 // counts headers and payloads, and does not apply to the first message.
 func (s *Stream) Read(b *Batch, filters []string, from uint64, maxMsgs, maxBytes int) error {
-	return s.replica.machine.read(b, func() error { return s.state.Read(b, filters, from, maxMsgs, maxBytes) })
+	return s.machine.read(b, func() error { return s.state.Read(b, filters, from, maxMsgs, maxBytes) })
 }
 
 // ReadSeqs replaces the contents of b with the listed messages that exist.
 func (s *Stream) ReadSeqs(b *Batch, seqs []uint64) error {
-	return s.replica.machine.read(b, func() error { return s.state.ReadSeqs(b, seqs...) })
+	return s.machine.read(b, func() error { return s.state.ReadSeqs(b, seqs...) })
 }
 
 func only(b *Batch, err error) (Msg, error) {
@@ -99,7 +99,7 @@ func (s *Stream) Next(from uint64, filters ...string) (Msg, error) {
 // Last returns the last matching message, or [ErrNoMessage].
 func (s *Stream) Last(filters ...string) (Msg, error) {
 	b := new(Batch)
-	return only(b, s.replica.machine.read(b, func() error { return s.state.ReadSeqs(b, s.state.LastSeq(filters...)) }))
+	return only(b, s.machine.read(b, func() error { return s.state.ReadSeqs(b, s.state.LastSeq(filters...)) }))
 }
 
 // Cursor reads the matching messages of a stream in order, and knows how many are left. It exists only in memory.
@@ -121,7 +121,7 @@ func (s *Stream) NewCursor(o CursorOptions) (*Cursor, error) {
 // limits are those of [Stream.Read]. The cursor stops before a damaged message, and the next Read fails.
 func (c *Cursor) Read(b *Batch, maxMsgs, maxBytes int) (pending uint64, err error) {
 	var found []Msg
-	err = c.stream.replica.machine.read(b, func() error {
+	err = c.stream.machine.read(b, func() error {
 		err := c.state.Read(b, maxMsgs, maxBytes)
 		if pending = c.state.Pending(); err == nil {
 			found = b.Msgs
@@ -139,7 +139,7 @@ func (c *Cursor) Read(b *Batch, maxMsgs, maxBytes int) (pending uint64, err erro
 
 // Seek sets the next sequence to read. It is cheap over short distances.
 func (c *Cursor) Seek(seq uint64) error {
-	return c.stream.replica.machine.query(func() error { return c.state.Seek(seq) })
+	return c.stream.machine.query(func() error { return c.state.Seek(seq) })
 }
 
 // Pending returns the number of unread messages.
@@ -153,4 +153,4 @@ func (c *Cursor) Watch(seq uint64) { c.state.Watch(seq) }
 func (c *Cursor) Lost() bool { return c.state.Lost() }
 
 // Close releases the cursor. A wake that is already under way may still arrive.
-func (c *Cursor) Close() { c.stream.replica.machine.with(c.state.Close) }
+func (c *Cursor) Close() { c.stream.machine.with(c.state.Close) }

@@ -2,7 +2,11 @@ package streams
 
 import (
 	"bytes"
+	"context"
+	"log/slog"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"shoal/streams/api"
@@ -17,38 +21,104 @@ const (
 	maxFirings         = 1024                  // in one round
 )
 
-// replica runs one state machine. Its goroutine works in rounds: it takes the queued proposals, commits them
-// with one sync, applies them and reports the results. So a batch grows exactly while the disk is busy.
-type replica struct {
-	engine  *Engine
-	storage api.Storage
-	queue   *queue
-	staging *staging
-	machine machine
-	store   *store // nil for memory streams, which commit at once
-	stopped chan struct{}
+// Replica is this node's copy of a group of streams. While it leads, its goroutine works in rounds: it takes the queued
+// proposals, commits them with one sync, applies them and reports the results. So a batch grows exactly while the
+// disks are busy.
+type Replica struct {
+	engine   *Engine
+	group    uint32
+	storage  api.Storage
+	log      *slog.Logger
+	registry *registry
+	queue    *queue
+	staging  *staging
+	store    *store  // nil for the local memory group, which commits at once
+	member   *member // nil for the local groups
+
+	archive   atomic.Pointer[archive]   // nil while the state is not loaded
+	busySince atomic.Pointer[time.Time] // start of the work in progress
+	crowded   atomic.Bool               // another replica has written much to the journal
+	lifetime  context.Context
+	cancel    context.CancelFunc
+	running   sync.WaitGroup
 
 	// Only the replica's goroutine uses the remaining fields. It is also the only writer of the state, so it
 	// reads the state's timers and configurations without the lock.
+	machine   *machine
 	streams   map[uint64]*Stream
+	epoch     uint64 // number of the current leadership; 0 on a follower
 	clock     clock
+	timer     *time.Timer
+	alarm     time.Time // when the timer fires; zero if it is not set
 	lastEntry time.Time
+	drafts    []*draft // of the round that is being prepared
 	inflight  []*draft // proposed and not yet reported, in log order
 	deferred  *draft   // records that wait for room in the journal
 	out       state.Output
 	results   []Result
 }
 
-func newReplica(e *Engine, storage api.Storage) *replica {
-	r := &replica{
-		engine: e, storage: storage, queue: newQueue(e.opts.MaxQueued), staging: newStaging(&e.opts),
-		stopped: make(chan struct{}), streams: map[uint64]*Stream{},
+func newReplica(e *Engine, group uint32, storage api.Storage) *Replica {
+	r := &Replica{
+		engine: e, group: group, storage: storage, log: e.opts.Log, registry: e.local,
+		queue: newQueue(e.opts.MaxQueued), staging: newStaging(&e.opts),
+		machine: &machine{state: state.New(nil)}, streams: map[uint64]*Stream{}, timer: time.NewTimer(0),
 	}
-	r.machine.state, r.deferred = state.New(nil), r.queue.newDraft()
+	r.lifetime, r.cancel = context.WithCancel(context.Background())
+	r.deferred = r.queue.newDraft()
+	if group > FileGroup {
+		r.log, r.registry = r.log.With("group", group), newRegistry()
+	} else {
+		r.epoch = 1
+		r.queue.setEpoch(r.epoch)
+	}
 	return r
 }
 
-func (r *replica) propose(s *Stream, class class, urgent bool, done func(Result), record func([]byte) []byte) {
+// Group returns the ID of the replica's group.
+func (r *Replica) Group() uint32 { return r.group }
+
+// Storage returns the kind of storage that the replica's streams count toward.
+func (r *Replica) Storage() api.Storage { return r.storage }
+
+// IsLeader reports whether the replica takes proposals. A new leader first applies all earlier entries.
+func (r *Replica) IsLeader() bool { return r.queue.admits(nil) }
+
+func (r *Replica) start() {
+	if r.store != nil {
+		r.store.isRecovering = false
+	}
+	if r.archive.Load() != nil {
+		r.store.sealer.start()
+	}
+	if r.member == nil {
+		r.running.Go(r.run)
+		return
+	}
+	r.running.Go(r.member.run)
+	r.running.Go(r.member.healer.run)
+}
+
+func (r *Replica) requestStop() {
+	r.cancel()
+	r.queue.close()
+}
+
+// close waits for the goroutines after requestStop, and closes the files.
+func (r *Replica) close() {
+	r.running.Wait()
+	r.timer.Stop()
+	r.stopMachine()
+}
+
+func (r *Replica) stopMachine() {
+	if r.machine.stop(); r.machine.archive != nil {
+		r.store.sealer.stop()
+		r.machine.archive.close()
+	}
+}
+
+func (r *Replica) propose(s *Stream, class class, urgent bool, done func(Result), record func([]byte) []byte) {
 	w := waiter{stream: s, class: class}
 	if done != nil {
 		w.extra = &extra{done: done}
@@ -59,46 +129,64 @@ func (r *replica) propose(s *Stream, class class, urgent bool, done func(Result)
 }
 
 // note passes a result that is already known through the queue.
-func (r *replica) note(s *Stream, err *api.Error, done func(Result)) {
+func (r *Replica) note(s *Stream, err *api.Error, done func(Result)) {
 	if done != nil && !r.queue.add(waiter{stream: s, class: noEffect, extra: &extra{done: done, err: err}}, true, state.AppendNothing) {
 		done(Result{Stream: s, Err: api.CodeUnavailable.Err()})
 	}
 }
 
-func (r *replica) run() {
-	defer close(r.stopped)
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	var alarm time.Time // when the timer fires; zero if it is not set
+// run is the goroutine of a local replica. Each of its rounds ends before the next begins.
+func (r *Replica) run() {
 	for last := false; !last; {
 		select {
 		case <-r.queue.ready:
 		case <-r.queue.lazy.C:
 		case <-r.staging.timer.C:
 			r.staging.expire()
-		case <-timer.C:
-			alarm = time.Time{}
+		case <-r.timer.C:
+			r.alarm = time.Time{}
 		}
-		r.inflight, last = r.queue.take(r.inflight)
+		r.drafts, last = r.queue.take(r.drafts)
 		if r.engine.Err() == nil {
-			if err := r.round(); err != nil {
+			r.busySince.Store(new(time.Now()))
+			err := r.round()
+			if err == nil && r.store != nil {
+				err = r.store.awaitSealer()
+			}
+			if r.busySince.Store(nil); err != nil {
 				r.engine.fail(err)
 			}
 		}
-		for len(r.inflight) > 0 {
-			r.report(nil, api.CodeUnavailable.Err())
-		}
-		if sleep := r.idleTime(); sleep != state.Never {
-			if at := r.clock.at.Add(min(sleep, maxSleep)); alarm.IsZero() || at.Before(alarm.Add(-time.Millisecond)) {
-				alarm = at
-				timer.Reset(time.Until(at))
-			}
+		r.abandon()
+		r.setAlarm()
+	}
+}
+
+// abandon tells the waiters of all taken drafts that the outcome is unknown.
+func (r *Replica) abandon() {
+	for r.launch(); len(r.inflight) > 0; {
+		r.report(nil, api.CodeUnavailable.Err())
+	}
+}
+
+// launch adds the round's drafts to those in flight.
+func (r *Replica) launch() {
+	r.inflight = append(r.inflight, r.drafts...)
+	r.drafts = slices.Delete(r.drafts, 0, len(r.drafts))
+}
+
+// setAlarm sets the timer for the next round that no proposal causes.
+func (r *Replica) setAlarm() {
+	if sleep := r.idleTime(); sleep != state.Never {
+		if at := r.clock.at.Add(min(sleep, maxSleep)); r.alarm.IsZero() || at.Before(r.alarm.Add(-time.Millisecond)) {
+			r.alarm = at
+			r.timer.Reset(time.Until(at))
 		}
 	}
 }
 
 // untilTick returns the time from the last clock reading until an entry must expire messages.
-func (r *replica) untilTick() time.Duration {
+func (r *Replica) untilTick() time.Duration {
 	due, pause := r.machine.state.NextDue(), tickInterval
 	if due == state.Never {
 		return state.Never
@@ -112,14 +200,14 @@ func (r *replica) untilTick() time.Duration {
 }
 
 // untilFiring is like untilTick, for schedules. They wait while the disk is full.
-func (r *replica) untilFiring() time.Duration {
+func (r *Replica) untilFiring() time.Duration {
 	if due := r.machine.state.NextSchedule(); due != state.Never && !r.queue.frugal.Load() {
 		return time.Duration(due - r.clock.wall)
 	}
 	return state.Never
 }
 
-func (r *replica) idleTime() time.Duration {
+func (r *Replica) idleTime() time.Duration {
 	idle := min(r.untilTick(), r.untilFiring())
 	if r.store != nil {
 		idle = min(idle, r.store.idleTime())
@@ -128,16 +216,16 @@ func (r *replica) idleTime() time.Duration {
 }
 
 // addRecord adds a record that the replica itself proposes to the round.
-func (r *replica) addRecord(class class, record func([]byte) []byte) {
-	if len(r.inflight) == 0 {
-		r.inflight = append(r.inflight, r.queue.newDraft())
+func (r *Replica) addRecord(class class, record func([]byte) []byte) {
+	if len(r.drafts) == 0 {
+		r.drafts = append(r.drafts, r.queue.newDraft())
 	}
-	d := r.inflight[len(r.inflight)-1]
+	d := r.drafts[len(r.drafts)-1]
 	d.entry = record(d.entry)
 	d.add(waiter{class: class}, nil)
 }
 
-func (r *replica) round() error {
+func (r *Replica) round() error {
 	r.clock.advance(r.engine.opts.Now())
 	if r.untilTick() <= 0 {
 		r.lastEntry = r.clock.at // also if the journal has no room
@@ -149,15 +237,13 @@ func (r *replica) round() error {
 		}
 	}
 	if r.store != nil {
-		r.engine.meter.setBusy(r.clock.at)
-		defer r.engine.meter.setBusy(time.Time{})
 		if err := r.store.prepare(); err != nil {
 			return err
 		}
 	}
 
 	entries, records := make([][]byte, 0, 8), 0
-	for _, d := range r.inflight {
+	for _, d := range r.drafts {
 		if d.effect {
 			state.Stamp(d.entry, r.clock.now, r.clock.jumped)
 			r.clock.jumped, r.lastEntry = 0, r.clock.at
@@ -165,6 +251,7 @@ func (r *replica) round() error {
 			entries, records = append(entries, bytes.Clone(d.entry)), records+len(d.waiters)
 		}
 	}
+	r.launch()
 	r.reportUnwritten()
 	if r.store != nil {
 		return r.store.commit(entries, records)
@@ -177,8 +264,8 @@ func (r *replica) round() error {
 	return nil
 }
 
-// apply applies a committed entry. It belongs to the first draft in flight, except during recovery.
-func (r *replica) apply(index uint64, entry []byte) error {
+// apply applies a committed entry. It belongs to the first draft in flight, if there is one.
+func (r *Replica) apply(index uint64, entry []byte) error {
 	out := &r.out
 	if err := r.machine.apply(index, entry, out); err != nil {
 		return err
@@ -203,37 +290,54 @@ func (r *replica) apply(index uint64, entry []byte) error {
 	return nil
 }
 
-// register brings the handles and the catalog up to date.
-func (r *replica) register(changed []*state.Stream, accounts []string) {
-	catalog := r.engine.catalog
+// register brings the handles and the registry up to date.
+func (r *Replica) register(changed []*state.Stream, accounts []string) {
+	r.registry.copyUsage(r.storage, r.machine.state, accounts)
 	for _, st := range changed {
-		switch s := r.streams[st.ID]; {
+		s := r.streams[st.ID]
+		switch {
+		case st.IsDeleted() && s == nil:
+			continue
 		case st.IsDeleted():
-			if s != nil {
-				delete(r.streams, st.ID)
-				catalog.remove(s)
-			}
+			r.removeHandle(s)
 		case s == nil:
-			s = &Stream{name: st.Config.Name, replica: r, state: st}
-			s.configure(st.Config)
-			r.streams[st.ID] = s
-			catalog.add(s)
+			s = r.addHandle(st)
 		default:
 			s.configure(st.Config)
 		}
+		r.engine.opts.OnChange(r, s)
 	}
-	catalog.copyUsage(r.storage, r.machine.state, accounts)
+}
+
+func (r *Replica) addHandle(st *state.Stream) *Stream {
+	s := &Stream{name: st.Config.Name, replica: r, machine: r.machine, epoch: r.epoch, state: st}
+	s.configure(st.Config)
+	r.streams[st.ID] = s
+	r.registry.add(s)
+	return s
+}
+
+func (r *Replica) removeHandle(s *Stream) {
+	delete(r.streams, s.state.ID)
+	r.registry.remove(s)
+}
+
+// renewHandles gives each stream a handle of the current epoch.
+func (r *Replica) renewHandles() {
+	for _, st := range r.machine.state.Streams() {
+		r.addHandle(st)
+	}
 }
 
 // reportUnwritten reports the leading drafts that need no entry.
-func (r *replica) reportUnwritten() {
+func (r *Replica) reportUnwritten() {
 	for len(r.inflight) > 0 && !r.inflight[0].effect {
 		r.report(nil, nil)
 	}
 }
 
 // report finishes the first draft in flight. If it was not applied, results is nil and its waiters get err.
-func (r *replica) report(results []state.Result, err *api.Error) {
+func (r *Replica) report(results []state.Result, err *api.Error) {
 	d := r.inflight[0]
 	r.inflight = slices.Delete(r.inflight, 0, 1)
 	var publisher *Publisher

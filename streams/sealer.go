@@ -23,26 +23,51 @@ const (
 
 // sealer is the goroutine that writes, checks and deletes sealed files.
 type sealer struct {
-	replica  *replica
-	opts     *Options
-	archive  *archive
-	wake     chan struct{}
-	progress chan struct{} // signaled when written or stuck is set, and on failure
+	replica    *Replica
+	opts       *Options
+	archive    *archive
+	machine    *machine
+	quit, done chan struct{}
+	wake       chan struct{}
+	progress   chan struct{} // signaled when written or stuck is set, and on failure
 
 	written atomic.Pointer[group.Snapshot] // a seal that is on disk; the replica installs and clears it
 	cleanup atomic.Pointer[cleanup]        // asks the replica for a seal
 	stuck   atomic.Bool                    // a seal waits for disk space
+	failure atomic.Pointer[error]          // has ended the goroutine
 
 	installing manifest // the content of written
 	scrubbed   fileID   // the file that was checked last
 }
 
+func newSealer(r *Replica) *sealer {
+	return &sealer{
+		replica: r, opts: &r.engine.opts, archive: r.machine.archive, machine: r.machine,
+		quit: make(chan struct{}), wake: make(chan struct{}, 1), progress: make(chan struct{}, 1),
+	}
+}
+
+func (s *sealer) start() {
+	s.done = make(chan struct{})
+	go s.run()
+}
+
+// stop waits for the end of the goroutine, if it runs.
+func (s *sealer) stop() {
+	if s.done != nil {
+		close(s.quit)
+		<-s.done
+		s.done = nil
+	}
+}
+
 func (s *sealer) run() {
+	defer close(s.done)
 	scrub := time.NewTimer(scrubPause)
 	defer scrub.Stop()
 	for {
 		if err := s.step(); err != nil {
-			s.replica.engine.fail(err)
+			s.failure.Store(&err)
 			s.notify()
 			return
 		}
@@ -55,7 +80,7 @@ func (s *sealer) run() {
 		case <-retry:
 		case <-scrub.C:
 			scrub.Reset(s.scrub())
-		case <-s.replica.stopped:
+		case <-s.quit:
 			return
 		}
 	}
@@ -74,7 +99,7 @@ func (s *sealer) step() error {
 	// The order matters: all must be at least as new as the seal, and the pins at least as new as all.
 	seal, isPending := s.archive.oldestPending()
 	var all []state.File
-	m := &s.replica.machine
+	m := s.machine
 	if err := m.query(func() error { all = m.state.Files(); return nil }); err != nil {
 		return nil // the replica reports it
 	}
@@ -119,7 +144,7 @@ func (s *sealer) reclaim(all []state.File) error {
 	if len(unused) == 0 {
 		return nil
 	}
-	s.replica.machine.awaitReaders()
+	s.machine.awaitReaders()
 	return s.archive.remove(unused...)
 }
 
@@ -128,7 +153,7 @@ func (s *sealer) write(seal pendingSeal, withData bool) (manifest, error) {
 	size := seal.size()
 	if !withData {
 		size -= seal.DataSize
-		s.replica.machine.awaitReaders() // they could otherwise look for the file later
+		s.machine.awaitReaders() // they could otherwise look for the file later
 	}
 	if s.stuck.Load() && freeSpace(s.opts.FS) < size+size/64 {
 		return nil, syscall.ENOSPC
@@ -153,7 +178,7 @@ func (s *sealer) write(seal pendingSeal, withData bool) (manifest, error) {
 }
 
 func (s *sealer) writeFile(id fileID, seal *state.Seal) (listing, error) {
-	w, err := files.Create(s.opts.FS, id.name())
+	w, err := files.Create(s.opts.FS, id.name(s.archive.group))
 	if err != nil {
 		return listing{}, err
 	}
@@ -186,7 +211,7 @@ func (s *sealer) scrub() time.Duration {
 	for _, l := range s.archive.list() {
 		if l.ID.compare(s.scrubbed) > 0 {
 			s.scrubbed = l.ID
-			if !s.archive.verify(l.ID) && l.ID.Kind == checkpointFile { // the state is in memory, so a seal repairs it
+			if !s.archive.verify(l.ID) && l.ID.Kind == checkpointFile && s.replica.IsLeader() { // the state is in memory, so a seal repairs it
 				s.cleanup.CompareAndSwap(nil, new(cleanup))
 				s.replica.queue.wake()
 			}

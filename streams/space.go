@@ -59,7 +59,7 @@ func (s *store) canSeal(size int64) bool {
 func (s *store) admit() error {
 	r := s.replica
 	size := func() (n int64) {
-		for _, d := range r.inflight {
+		for _, d := range r.drafts {
 			if d.effect {
 				n += int64(len(d.entry)) + recordOverhead
 			}
@@ -83,12 +83,12 @@ func (s *store) admit() error {
 			}
 		}
 		least = step.next
-		for _, d := range r.inflight {
+		for _, d := range r.drafts {
 			d.refuse(least, api.CodeInsufficientResources.Err(), r.deferred)
 		}
 	}
 	if least <= deferrable && r.deferred.effect {
-		r.inflight, r.deferred = slices.Insert(r.inflight, 0, r.deferred), r.queue.newDraft()
+		r.drafts, r.deferred = slices.Insert(r.drafts, 0, r.deferred), r.queue.newDraft()
 	}
 	s.setLeast(least)
 	return nil
@@ -105,12 +105,12 @@ func (s *store) setLeast(least class) {
 	switch {
 	case full && !s.space.warned && now.Sub(s.space.reported) >= time.Minute:
 		s.space.warned, s.space.reported = true, now
-		s.opts.Log.Error("the disk is full: streams refuse publishes until space is freed or messages are deleted", "dir", s.opts.FS.Path(""))
+		s.replica.log.Error("the disk is full: streams refuse publishes until space is freed or messages are deleted", "dir", s.opts.FS.Path(""))
 		if s.opts.OnFull != nil {
 			s.opts.OnFull()
 		}
 	case !full && s.space.warned:
 		s.space.warned = false
-		s.opts.Log.Info("the disk has space again: streams accept publishes", "dir", s.opts.FS.Path(""))
+		s.replica.log.Info("the disk has space again: streams accept publishes", "dir", s.opts.FS.Path(""))
 	}
 }

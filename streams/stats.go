@@ -3,9 +3,8 @@ package streams
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"shoal/streams/api"
 )
 
 // Stats describes an engine's store. Memory streams do not appear in it.
@@ -24,6 +23,9 @@ type Stats struct {
 
 	Full    bool     // publishes are refused for lack of disk space
 	Damaged []string // paths of sealed files that failed a check
+
+	Healed     uint64 // damaged or missing files that were fetched from other replicas
+	Mismatches uint64 // sealed files whose hash differed between replicas, which means a bug or faulty hardware
 }
 
 // Histogram is a distribution in the form that Prometheus uses.
@@ -61,18 +63,12 @@ func (h *histogram) export(bounds []float64) Histogram {
 	return out
 }
 
-// meter measures the writes to the journal.
+// meter measures the writes to the journal, and counts repairs.
 type meter struct {
-	mu             sync.Mutex // guards the fields below
-	since          time.Time  // start of the round in progress
-	syncs, batches histogram
-}
+	healed, mismatches atomic.Uint64
 
-// setBusy notes the start of a round, or its end if since is zero.
-func (m *meter) setBusy(since time.Time) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.since = since
+	mu             sync.Mutex // guards the fields below
+	syncs, batches histogram
 }
 
 func (m *meter) addSync(took time.Duration, records int) {
@@ -86,15 +82,21 @@ func (m *meter) addSync(took time.Duration, records int) {
 
 // Stats returns the current statistics.
 func (e *Engine) Stats() Stats {
-	r, m := e.replicas[api.StorageFile], &e.meter
-	j := r.store.journal.Stats()
-	s := Stats{QueuedBytes: r.queue.queued(), JournalBytes: j.Size, WrittenBytes: j.Written, Full: r.queue.frugal.Load()}
-	r.store.archive.addStats(&s)
+	j, m := e.journal.Stats(), &e.meter
+	s := Stats{JournalBytes: j.Size, WrittenBytes: j.Written, Healed: m.healed.Load(), Mismatches: m.mismatches.Load()}
+	for _, r := range e.Replicas()[FileGroup:] {
+		s.QueuedBytes += r.queue.queued()
+		s.Full = s.Full || r.queue.frugal.Load()
+		if since := r.busySince.Load(); since != nil {
+			s.Stalled = max(s.Stalled, time.Since(*since))
+		}
+		if a := r.archive.Load(); a != nil {
+			a.addStats(&s)
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.SyncSeconds, s.BatchSize = m.syncs.export(syncBounds[:]), m.batches.export(batchBounds[:])
-	if s.Syncs = s.SyncSeconds.Count; !m.since.IsZero() {
-		s.Stalled = time.Since(m.since)
-	}
+	s.Syncs = s.SyncSeconds.Count
 	return s
 }

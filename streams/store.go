@@ -24,17 +24,21 @@ const (
 // store makes a replica durable: it commits entries through the raft group and decides when to seal. Its
 // methods run on the replica's goroutine.
 type store struct {
-	replica *replica
+	replica *Replica
 	opts    *Options
 	journal *journal.Journal
+	slot    uint16 // the number of the replica's records in the journal
 	group   *group.Group
 	archive *archive
 	sealer  *sealer
 	space   space
 
+	isRecovering bool // the goroutine has not started
+
 	unsealed       int64 // log bytes since the last seal
 	checkpointSize int64
-	sealing        int // seals that are applied and not yet the group's snapshot
+	sealing        int  // seals that are applied and not yet the group's snapshot
+	sealProposed   bool // a seal is in the log and not yet applied
 	lastSeal       time.Time
 }
 
@@ -43,11 +47,11 @@ func (s *store) sealSize() int64 { return max(s.opts.SealSize, min(2*s.checkpoin
 
 // untilSeal returns the time from the last clock reading until the next seal.
 func (s *store) untilSeal() time.Duration {
-	if s.sealing > 0 || s.space.least > freeing {
+	if s.sealing > 0 || s.sealProposed || s.space.least > freeing {
 		return state.Never
 	}
 	full := s.space.least > growing
-	if s.unsealed >= s.sealSize() || full && s.unsealed >= s.margin()/2 {
+	if s.unsealed >= s.sealSize() || full && s.unsealed >= s.margin()/2 || s.needsSnapshot() {
 		return 0
 	}
 	if s.sealer.cleanup.Load() == nil {
@@ -58,6 +62,11 @@ func (s *store) untilSeal() time.Duration {
 		pause = retryInterval
 	}
 	return s.lastSeal.Add(pause).Sub(s.replica.clock.at)
+}
+
+// needsSnapshot reports whether a new member waits for a snapshot to start from.
+func (s *store) needsSnapshot() bool {
+	return s.replica.member != nil && s.replica.member.raft.NeedsSnapshot
 }
 
 func (s *store) idleTime() time.Duration {
@@ -77,61 +86,99 @@ func (s *store) prepare() error {
 		if c := s.sealer.cleanup.Swap(nil); c != nil && c.size+s.unsealed+s.checkpointSize < s.space.free {
 			compact = c.files
 		}
+		s.sealProposed = true
 		s.replica.addRecord(freeing, func(b []byte) []byte { return state.AppendSeal(b, compact) })
 	}
 	return nil
 }
 
-// commit writes the entries with one sync and applies them.
+// commit writes the entries with one sync. In a local group, that commits and applies them.
 func (s *store) commit(entries [][]byte, records int) error {
 	for _, entry := range entries {
 		if err := s.group.Propose(entry); err != nil {
 			return fmt.Errorf("propose to %s: %w", s.journal.Path(), err)
 		}
 	}
-	if err := s.work(records); err != nil {
-		return err
-	}
-	// If the sealer falls behind, the replica waits for it, which bounds the messages in memory.
+	return s.work(records)
+}
+
+// isSealerBehind reports whether further entries must wait for the sealer. That bounds the messages in memory.
+func (s *store) isSealerBehind() bool { return s.sealing > 0 && s.unsealed >= 2*s.sealSize() }
+
+// awaitSealer ends a round of the local group.
+func (s *store) awaitSealer() error {
 	for {
+		if failure := s.sealer.failure.Load(); failure != nil {
+			return *failure
+		}
 		if err := s.install(); err != nil {
 			return err
 		}
-		if s.sealing == 0 || s.unsealed < 2*s.sealSize() || s.sealer.stuck.Load() || s.replica.engine.Err() != nil {
-			return nil
+		if !s.isSealerBehind() || s.sealer.stuck.Load() {
+			return s.vacate()
 		}
 		<-s.sealer.progress
 	}
 }
 
-// work does all work of the group. A group with one voter has no messages to send.
+// work does all work of the group. A local group has no messages to send.
 func (s *store) work(records int) error {
-	r := s.replica
+	m := s.replica.member
 	for w, ok := s.group.Next(); ok; w, ok = s.group.Next() {
-		if len(w.Write) > 0 {
-			start := time.Now()
-			err := s.journal.Append(w.Write)
-			if r.engine.meter.addSync(time.Since(start), records); err != nil {
-				return err
-			}
+		if m != nil {
+			m.send(w.Send)
 		}
-		for _, e := range w.Apply {
-			if err := r.apply(e.Index, e.Data); err != nil {
-				return explain(err, s.journal.Path())
+		if err := s.write(w.Write, records); err != nil {
+			return err
+		}
+		if m != nil {
+			m.finish(w)
+		} else {
+			for _, e := range w.Apply {
+				if err := s.apply(e); err != nil {
+					return err
+				}
 			}
-			s.unsealed += int64(max(len(e.Data)+r.out.Generated, recordOverhead*len(r.out.Results))/disk.PageSize+1) * disk.PageSize
-			if seal := r.out.Seal; seal != nil {
-				s.sealing++
-				s.unsealed, s.checkpointSize, s.lastSeal = 0, int64(len(seal.Checkpoint)), time.Now()
-			}
-			if r.out.Seal != nil || r.out.Reclaimable {
-				signal(s.sealer.wake)
-			}
-			r.out.Reset()
 		}
 		s.group.Written(w)
 	}
 	return s.group.Err()
+}
+
+// write appends to the journal. Another group may have used up the reserved room. Raft cannot take a write back, so
+// write then waits for space.
+func (s *store) write(list []journal.Record, records int) error {
+	for len(list) > 0 {
+		start := time.Now()
+		err := s.journal.Append(list)
+		if !isTemporary(err) || s.isRecovering {
+			s.replica.engine.meter.addSync(time.Since(start), records)
+			return err
+		}
+		select {
+		case <-time.After(retryInterval):
+		case <-s.replica.lifetime.Done():
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *store) apply(e group.Entry) error {
+	r := s.replica
+	if err := r.apply(e.Index, e.Data); err != nil {
+		return explain(err, s.journal.Path())
+	}
+	s.unsealed += int64(max(len(e.Data)+r.out.Generated, recordOverhead*len(r.out.Results))/disk.PageSize+1) * disk.PageSize
+	if seal := r.out.Seal; seal != nil {
+		s.sealing++
+		s.unsealed, s.checkpointSize, s.lastSeal, s.sealProposed = 0, int64(len(seal.Checkpoint)), time.Now(), false
+	}
+	if r.out.Seal != nil || r.out.Reclaimable {
+		signal(s.sealer.wake)
+	}
+	r.out.Reset()
+	return nil
 }
 
 // explain adds the file and a remedy to an error of the state machine. Errors of the archive have both already.
@@ -165,10 +212,29 @@ func (s *store) install() error {
 	s.sealer.stuck.Store(false)
 	s.sealer.written.Store(nil)
 	signal(s.sealer.wake)
-	return nil
+	for _, other := range s.replica.engine.Replicas()[FileGroup:] {
+		if other != s.replica && s.journal.Held(other.store.slot) > s.opts.maxHeld() {
+			other.crowded.Store(true)
+			other.queue.wake()
+		}
+	}
+	return s.replica.engine.vacateRoster()
 }
 
-func (s *store) close() error {
-	s.archive.close()
-	return s.journal.Close()
+// maxHeld is the size of the journal above which quiet groups move their records to its end.
+func (o *Options) maxHeld() int64 { return 3 * o.SealSize }
+
+// vacate rewrites the group's log if it keeps a much larger part of the journal from being recycled.
+func (s *store) vacate() error {
+	const ratio = 8
+	if !s.replica.crowded.Swap(false) || s.journal.Held(s.slot) < ratio*s.group.Size() {
+		return nil
+	}
+	if fits, err := s.reserve(s.group.Size() + restartRoom); !fits {
+		return err
+	}
+	if err := s.group.Rewrite(); !isTemporary(err) {
+		return err
+	}
+	return nil
 }

@@ -12,9 +12,13 @@ import (
 
 // Stream is the handle of a stream. After the stream's deletion it reads as empty and refuses proposals, even if
 // a new stream has the same name.
+//
+// A replica replaces its handles when it gains or loses the lead, so no proposal of one leadership slips into the next.
 type Stream struct {
 	name     string
-	replica  *replica
+	replica  *Replica
+	machine  *machine
+	epoch    uint64        // of the leadership that the handle belongs to; 0 on a follower
 	state    *state.Stream // only ID, Account and Created may be read without the machine's lock
 	settings atomic.Pointer[settings]
 }
@@ -37,6 +41,12 @@ func (s *Stream) Name() string { return s.name }
 
 // Account returns the name of the stream's account.
 func (s *Stream) Account() string { return s.state.Account }
+
+// Replica returns the replica that holds the stream.
+func (s *Stream) Replica() *Replica { return s.replica }
+
+// IsLeader reports whether the handle takes proposals.
+func (s *Stream) IsLeader() bool { return s.replica.queue.admits(s) }
 
 // Config returns the current configuration, which must not be modified.
 func (s *Stream) Config() *api.StreamConfig { return s.settings.Load().config }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -40,7 +41,9 @@ type Envelope struct {
 type Options struct {
 	// Group separates the groups that share a journal.
 	Group uint16
-	// Voters are the journal IDs of the first members, and must be the same on all of them. The default
+	// ID identifies the replica, and defaults to the journal's ID. It must never be used again with an empty log.
+	ID uint64
+	// Voters are the IDs of the first members, and must be the same on all of them. The default
 	// is this replica alone. They are ignored if the journal has the group already.
 	Voters []uint64
 	// Join makes a new replica wait until an existing group adds it, instead of founding a group.
@@ -66,14 +69,14 @@ type Group struct {
 // The state starts at Snapshot, and the later entries follow in Work.Apply. A sole voter needs no ticks:
 // it has applied all entries and leads as soon as Next has no more work.
 func Open(j *journal.Journal, opts Options) (*Group, error) {
-	records := j.Recovered(opts.Group)
+	id, records := cmp.Or(opts.ID, j.ID()), j.Recovered(opts.Group)
 	if len(records) == 0 && !opts.Join {
 		voters := slices.Compact(slices.Sorted(slices.Values(opts.Voters)))
 		if len(voters) == 0 {
-			voters = []uint64{j.ID()}
+			voters = []uint64{id}
 		}
-		if voters[0] == 0 || !slices.Contains(voters, j.ID()) {
-			return nil, fmt.Errorf("group %d: replica %x cannot found a group with the voters %x", opts.Group, j.ID(), voters)
+		if voters[0] == 0 || !slices.Contains(voters, id) {
+			return nil, fmt.Errorf("group %d: replica %x cannot found a group with the voters %x", opts.Group, id, voters)
 		}
 		// The first members must be on disk before the first message leaves.
 		first := newSnapshot(1, 1, &pb.ConfState{Voters: voters}, nil)
@@ -82,7 +85,7 @@ func Open(j *journal.Journal, opts Options) (*Group, error) {
 			return nil, err
 		}
 	}
-	g := &Group{id: j.ID(), log: &storage{journal: j, group: opts.Group, cacheSize: opts.CacheSize}}
+	g := &Group{id: id, log: &storage{journal: j, group: opts.Group, cacheSize: opts.CacheSize}}
 	if err := g.log.replay(records); err != nil {
 		return nil, err
 	}
@@ -188,6 +191,15 @@ func (g *Group) propose(call func() error) error {
 		return ErrNotLeader
 	}
 	return err
+}
+
+// ReadIndex asks the leader for its commit index, which it confirms with a round of heartbeats. The response appears
+// in Work.Reads with the same token, unless a message is lost.
+func (g *Group) ReadIndex(token uint64) {
+	g.guard(func() error {
+		g.node.ReadIndex(le.AppendUint64(nil, token))
+		return nil
+	})
 }
 
 // Snapshot is the state after all entries up to Index. Data is empty for a new group.

@@ -106,12 +106,12 @@ func TestRefusals(t *testing.T) {
 	}{
 		{stranger, "cannot found a group"},
 		{joiner.Propose([]byte("a")), ErrNotLeader.Error()},
-		{joiner.Promote(2), ErrNotLeader.Error()},
+		{joiner.Promote(2, 1), ErrNotLeader.Error()},
 		{leader.Propose(nil), "invalid entry size"},
 		{leader.Compact(99, nil), "cannot compact"},
 		{leader.AddLearner(j.ID()), "cannot be a new member"},
-		{leader.Promote(2), ErrBehind.Error()},
-		{leader.Promote(4), "not a learner"},
+		{leader.Promote(2, 1), ErrBehind.Error()},
+		{leader.Promote(4, 1), "not a learner"},
 		{leader.Remove(j.ID()), "last voter"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {

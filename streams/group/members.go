@@ -19,6 +19,8 @@ type Status struct {
 	ID, Leader       uint64 // Leader is 0 if none is known
 	Term             uint64
 	Commit, Applied  uint64
+	Last             uint64   // the last index on disk
+	Successor        uint64   // the target of a Transfer that is under way, or 0
 	Voters, Learners []uint64 // sorted; they must not be changed
 	// NeedsSnapshot asks for a call of Compact. A new member starts from a snapshot, and accepts only
 	// one that lists it.
@@ -30,8 +32,34 @@ func (g *Group) Status() Status {
 	s, m := g.node.BasicStatus(), g.log.members()
 	return Status{
 		ID: g.id, Leader: s.Lead, Term: s.GetTerm(), Commit: s.GetCommit(), Applied: g.applied,
+		Last: g.log.last(), Successor: s.LeadTransferee,
 		Voters: m.Voters, Learners: m.Learners, NeedsSnapshot: g.log.isSnapshotStale(),
 	}
+}
+
+// Match returns the last index that the leader knows to be on a member's disk, and whether the member follows the log.
+func (g *Group) Match(id uint64) (index uint64, isFollowing bool) {
+	g.node.WithProgress(func(member uint64, _ raft.ProgressType, p tracker.Progress) {
+		if member == id {
+			index, isFollowing = p.Match, p.State == tracker.StateReplicate
+		}
+	})
+	return index, isFollowing
+}
+
+// Campaign starts an election without waiting for the timeout. It does not disturb a leader that works.
+func (g *Group) Campaign() {
+	if g.node.BasicStatus().RaftState != raft.StateCandidate {
+		g.guard(g.node.Campaign)
+	}
+}
+
+// Transfer asks a voter to take the lead. Proposals fail until it has done so, or an election timeout has passed.
+func (g *Group) Transfer(to uint64) {
+	g.guard(func() error {
+		g.node.TransferLeader(to)
+		return nil
+	})
 }
 
 // AddLearner proposes a new member that receives the log but has no vote.
@@ -47,21 +75,16 @@ func (g *Group) AddLearner(id uint64) error {
 	return g.proposeChange(pb.ConfChangeAddLearnerNode, id)
 }
 
-// Promote proposes to give a learner a vote. The learner must have all applied entries on its disk.
-func (g *Group) Promote(id uint64) error {
+// Promote proposes to give a learner a vote. The learner must have the entries up to index on its disk. Under load a
+// learner is always a little behind, so the caller passes a recent commit index.
+func (g *Group) Promote(id, index uint64) error {
 	if g.node.BasicStatus().RaftState != raft.StateLeader {
 		return ErrNotLeader
 	}
 	if !slices.Contains(g.log.members().Learners, id) {
 		return fmt.Errorf("replica %x is not a learner", id)
 	}
-	var match uint64
-	g.node.WithProgress(func(member uint64, _ raft.ProgressType, p tracker.Progress) {
-		if member == id {
-			match = p.Match
-		}
-	})
-	if match < g.applied {
+	if match, _ := g.Match(id); match < max(index, 1) {
 		return ErrBehind
 	}
 	return g.proposeChange(pb.ConfChangeAddNode, id)

@@ -221,7 +221,9 @@ func (n *node) propose() {
 
 // compact takes a snapshot that may lag behind, as one does that is written in the background.
 func (n *node) compact() {
-	if n.pending == nil {
+	if n.pending == nil && n.state.count%4 == 3 && !n.group.Status().NeedsSnapshot {
+		n.survives(n.group.Rewrite())
+	} else if n.pending == nil {
 		index := n.group.Status().Applied
 		index -= min(index, n.Uint64N(3))
 		n.group.Compact(index, n.stateAt(index).encode())
@@ -245,7 +247,7 @@ func (n *node) manage() {
 	case !slices.Contains(members, v.id):
 		n.group.AddLearner(v.id)
 	case slices.Contains(s.Learners, v.id):
-		n.group.Promote(v.id)
+		n.group.Promote(v.id, s.Applied)
 	case gone >= 0:
 		n.group.Remove(members[gone])
 	case !v.flipped && n.isComplete():

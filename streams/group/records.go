@@ -93,6 +93,12 @@ func (s *storage) replay(records []journal.Record) error {
 			break
 		}
 	}
+	for i, r := range slices.Backward(records) {
+		if r.Kind == kindRestore { // Only parts of the earlier records may be left.
+			records = records[i:]
+			break
+		}
+	}
 	for _, r := range records {
 		switch {
 		case r.Kind == kindRestore, isEntry(r) && r.Index <= s.base():

@@ -13,6 +13,9 @@ type Entry struct {
 	Data        []byte
 }
 
+// Read is the response to ReadIndex: a state that has applied Index has all that was committed before the call.
+type Read struct{ Token, Index uint64 }
+
 // Work is what the owner of a replica must do, in the order of the fields.
 type Work struct {
 	// Send may leave at once. A leader's own copy of an entry counts only after Written, so its disk
@@ -26,6 +29,8 @@ type Work struct {
 	Restore *Snapshot
 	// Apply has the next committed entries. Raft's own entries are left out, so indexes have gaps.
 	Apply []Entry
+	// Reads has the responses to ReadIndex.
+	Reads []Read
 	// Compacted is the index of the snapshot from Compact that Write contains, or 0.
 	Compacted uint64
 
@@ -43,9 +48,12 @@ func (g *Group) Next() (w Work, ok bool) {
 		w.ready = g.node.Ready()
 		g.addRecords(&w)
 		w.addMessages()
-		for _, e := range w.ready.CommittedEntries {
-			if g.applied = e.GetIndex(); e.GetType() == pb.EntryNormal && len(e.Data) > 0 {
-				w.Apply = append(w.Apply, Entry{e.GetIndex(), e.GetTerm(), e.Data})
+		if committed := w.ready.CommittedEntries; len(committed) > 0 {
+			w.Apply, g.applied = proposed(committed), committed[len(committed)-1].GetIndex()
+		}
+		for _, r := range w.ready.ReadStates {
+			if len(r.RequestCtx) == 8 {
+				w.Reads = append(w.Reads, Read{le.Uint64(r.RequestCtx), r.Index})
 			}
 		}
 		return nil
@@ -57,10 +65,20 @@ func (g *Group) Next() (w Work, ok bool) {
 	return w, true
 }
 
+// proposed returns the entries that come from Propose.
+func proposed(entries []*pb.Entry) (list []Entry) {
+	for _, e := range entries {
+		if e.GetType() == pb.EntryNormal && len(e.Data) > 0 {
+			list = append(list, Entry{e.GetIndex(), e.GetTerm(), e.Data})
+		}
+	}
+	return list
+}
+
 func (w *Work) addMessages() {
 	for _, m := range w.ready.Messages {
 		switch m.GetType() {
-		case pb.MsgApp, pb.MsgSnap, pb.MsgHeartbeat, pb.MsgHeartbeatResp:
+		case pb.MsgApp, pb.MsgSnap, pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgReadIndex, pb.MsgReadIndexResp:
 			w.Send = append(w.Send, m)
 		default:
 			w.After = append(w.After, m)

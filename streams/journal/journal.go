@@ -3,6 +3,8 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -284,6 +286,32 @@ func (j *Journal) Release(group uint16, below uint64) error {
 	}
 	j.ring.rotate(n)
 	return j.shrink(max(pagesFor(maxSpare), j.reserved+j.spare))
+}
+
+// Replace appends records that supersede all earlier records of their group, and gives those up as Release does.
+// It lets a quiet group move out of the oldest segment. The group must make no other call at the same time.
+func (j *Journal) Replace(group uint16, records []Record) error {
+	if err := j.Append(records); err != nil {
+		return err
+	}
+	j.mu.Lock()
+	j.ring.keepLastBatch(group)
+	j.mu.Unlock()
+	return j.Release(group, 0)
+}
+
+// Held returns how many bytes of the log cannot be recycled before a group releases or replaces its records.
+func (j *Journal) Held(group uint16) int64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return int64(j.ring.held(group, j.released[group])) * pageSize
+}
+
+// Groups returns the groups whose records Recovered has not handed over.
+func (j *Journal) Groups() []uint16 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Sorted(maps.Keys(j.recovered))
 }
 
 // Trim deletes spare segments to free space for other files. It keeps room for keep bytes, regardless of

@@ -30,6 +30,30 @@ func (r *ring) releasable(below map[uint16]uint64) int {
 	return full
 }
 
+// held returns the number of pages from the first segment with a record of the group, from the index from on,
+// to the end of the log.
+func (r *ring) held(group uint16, from uint64) int {
+	for i, s := range r.segments {
+		if slices.ContainsFunc(s.extents, func(e extent) bool { return e.group == group && e.high >= from }) {
+			return r.used - i*r.capacity
+		}
+	}
+	return 0
+}
+
+// keepLastBatch forgets all batches of a group except the newest.
+func (r *ring) keepLastBatch(group uint16) {
+	var last uint64
+	for _, s := range slices.Backward(r.segments) {
+		for _, e := range s.extents {
+			if e.group == group {
+				last = max(last, e.write)
+			}
+		}
+		s.extents = slices.DeleteFunc(s.extents, func(e extent) bool { return e.group == group && e.write < last })
+	}
+}
+
 // rotate makes the first n segments the last spare ones.
 func (r *ring) rotate(n int) {
 	r.before = r.segments[n-1].last
