@@ -38,10 +38,20 @@ type staging struct {
 	opts  *Options
 	timer *time.Timer // runs while batches are open
 
-	mu        sync.Mutex // guards the fields below; taken before the queue's lock
-	open      map[batchKey]*stagedBatch
-	perStream map[*Stream]int
-	bytes     int
+	mu         sync.Mutex // guards the fields below; taken before the queue's lock
+	open       map[batchKey]*stagedBatch
+	perStream  map[*Stream]int
+	perAccount map[string]stagedLoad
+	bytes      int
+}
+
+type stagedLoad struct{ batches, bytes int }
+
+// charge changes the load of a stream's account.
+func (s *staging) charge(st *Stream, batches, bytes int) {
+	load := s.perAccount[st.Account()]
+	s.perAccount[st.Account()] = stagedLoad{load.batches + batches, load.bytes + bytes}
+	s.bytes += bytes
 }
 
 type batchKey struct {
@@ -58,6 +68,7 @@ type stagedBatch struct {
 
 func newStaging(opts *Options) *staging {
 	s := &staging{opts: opts, timer: time.NewTimer(time.Hour), open: map[batchKey]*stagedBatch{}, perStream: map[*Stream]int{}}
+	s.perAccount = map[string]stagedLoad{}
 	s.timer.Stop()
 	return s
 }
@@ -90,6 +101,10 @@ func (s *staging) add(w waiter, id string, m *Pub, due int64) *api.Error {
 // stage adds m to its batch. With an error, it may return the reason for an advisory.
 func (s *staging) stage(key batchKey, m *Pub, due int64) (commit bool, reason string, err *api.Error) {
 	limits, b := s.opts.Batch, s.open[key]
+	var own stagedLoad // counts twice, so that the account leaves as much as it takes
+	if s.opts.IsShared != nil && s.opts.IsShared() {
+		own = s.perAccount[key.stream.Account()]
+	}
 	seq, seqErr := strconv.ParseUint(string(api.Header(m.Header, api.HeaderBatchSeq)), 10, 64)
 	end := string(api.Header(m.Header, api.HeaderBatchCommit))
 	switch {
@@ -102,7 +117,7 @@ func (s *staging) stage(key batchKey, m *Pub, due int64) (commit bool, reason st
 	case b == nil && (seq != 1 || end == "eob"), b != nil && seq != uint64(len(b.pubs))+1:
 		return false, "incomplete", api.CodeAtomicIncomplete.Err()
 	case b != nil:
-	case reached(s.perStream[key.stream], limits.PerStream), reached(len(s.open), limits.Total):
+	case reached(s.perStream[key.stream], limits.PerStream), reached(len(s.open)+own.batches, limits.Total):
 		return false, "", api.CodeAtomicTooMany.Err()
 	default:
 		if len(s.open) == 0 {
@@ -111,6 +126,7 @@ func (s *staging) stage(key batchKey, m *Pub, due int64) (commit bool, reason st
 		b = new(stagedBatch)
 		s.open[key] = b
 		s.perStream[key.stream]++
+		s.charge(key.stream, 1, 0)
 	}
 
 	size := len(m.Subject) + len(m.Header) + len(m.Payload)
@@ -124,13 +140,13 @@ func (s *staging) stage(key batchKey, m *Pub, due int64) (commit bool, reason st
 		return true, "", nil
 	case end != "" && end != "1":
 		return false, "", api.CodeAtomicCommitInvalid.Err()
-	case reached(len(b.pubs), limits.Msgs), s.bytes+size > maxStagedBytes:
+	case reached(len(b.pubs), limits.Msgs), s.bytes+own.bytes+size > maxStagedBytes:
 		return false, "large", api.CodeAtomicTooLarge.Err(len(b.pubs))
 	}
 	b.pubs = append(b.pubs, Pub{Subject: bytes.Clone(m.Subject), Header: bytes.Clone(m.Header), Payload: bytes.Clone(m.Payload)})
 	b.dues, b.deadline = append(b.dues, due), time.Now().Add(limits.Timeout)
 	b.bytes += size
-	s.bytes += size
+	s.charge(key.stream, 0, size)
 	return end == "1", "", nil
 }
 
@@ -141,7 +157,7 @@ func (s *staging) drop(key batchKey, reason string) {
 		return
 	}
 	delete(s.open, key)
-	s.bytes -= b.bytes
+	s.charge(key.stream, -1, -b.bytes)
 	if s.perStream[key.stream]--; s.perStream[key.stream] == 0 {
 		delete(s.perStream, key.stream)
 	}

@@ -48,6 +48,9 @@ type Options struct {
 	Log   *slog.Logger
 	Now   func() time.Time // the wall clock
 	Batch BatchLimits
+	// IsShared reports whether several accounts use the engine. Each may then take only half of the room for
+	// atomic batches that the others leave. It must not block, and may be nil.
+	IsShared func() bool
 
 	// SealSize is the number of log bytes after which messages move to sealed files. The default is 32 MiB.
 	SealSize int64

@@ -71,3 +71,43 @@ func TestDomain(t *testing.T) {
 	c.ask("$JS.hub.API.$KV.b.k", "", `{"stream":"$KV","domain":"hub","seq":1}`)
 	c.ask("$JS.other.API.INFO", "", "Status=503")
 }
+
+// twoAccounts configures A and B with streams, and the system account SYS.
+func twoAccounts(o *node.Options) {
+	o.Accounts, o.SystemAccount = []node.AccountOptions{{Name: "A"}, {Name: "B"}, {Name: "SYS"}}, "SYS"
+	o.JetStream.Accounts = map[string]api.AccountLimits{"A": api.Unlimited(), "B": api.Unlimited()}
+}
+
+func TestAccountPurge(t *testing.T) {
+	const initiated = `account_purge_response","initiated":true}`
+	s := startServer(t, twoAccounts)
+	a, b, system := s.connect("A"), s.connect("B"), s.connect("SYS")
+	a.create("S", "")
+	a.create("M", `,"storage":"memory"`)
+	b.create("S", "")
+	a.call("ACCOUNT.PURGE.B", "", "10003")
+	system.call("ACCOUNT.PURGE.unknown", "", initiated)
+	system.call("ACCOUNT.PURGE.A", "", initiated)
+	a.call("INFO", "", `"streams":0`)
+	a.create("S", "")
+	b.call("INFO", "", `"streams":1`)
+
+	without := s.options
+	without.JetStream.Accounts = map[string]api.AccountLimits{"A": api.Unlimited()}
+	check(t, s.Reload(t.Context(), without))
+	b.call("ACCOUNT.PURGE.A", "", "10039")
+	system.call("ACCOUNT.PURGE.B", "", initiated)
+	check(t, s.Reload(t.Context(), s.options))
+	b.call("INFO", "", `"streams":0`)
+}
+
+func TestLimitReachedAdvisory(t *testing.T) {
+	s := startServer(t, twoAccounts, func(o *node.Options) { o.JetStream.MaxRequests = 1 })
+	a, system := s.connect("A"), s.connect("SYS")
+	system.listen("$JS.EVENT.ADVISORY.API.LIMIT_REACHED")
+	check(t, system.Flush())
+	defer s.disk.Hang()()
+	a.call("STREAM.CREATE.S", `{"name":"S"}`)
+	a.call("INFO", "", "10167")
+	system.want(`advisory.v1.api_limit_reached…"dropped":1,"server"`)
+}

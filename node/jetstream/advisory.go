@@ -2,6 +2,7 @@ package jetstream
 
 import (
 	"crypto/rand"
+	"sync/atomic"
 	"time"
 
 	"shoal/node/pubsub"
@@ -61,9 +62,42 @@ func (s *Service) adviseBatchAbandoned(st *streams.Stream, id, reason string) {
 
 // adviseOutOfStorage reports a full disk in the system account.
 func (s *Service) adviseOutOfStorage() {
+	s.adviseSystem("SERVER.OUT_OF_STORAGE", "server_out_of_space", map[string]string{"server": s.host.Name(), "server_id": s.host.ID()})
+}
+
+func (s *Service) adviseSystem(subject, kind string, fields any) {
 	_, system := s.host.Accounts()
 	if l, err := s.broker.NewLocal(pubsub.LocalOptions{Account: system}); err == nil {
 		defer l.Close()
-		s.advise(l, "SERVER.OUT_OF_STORAGE", "server_out_of_space", map[string]string{"server": s.host.Name(), "server_id": s.host.ID()})
+		s.advise(l, subject, kind, fields)
+	}
+}
+
+// droppedRequests counts the requests that have found their queue full since the last advisory.
+type droppedRequests struct {
+	count atomic.Int64
+	some  chan struct{} // gets an element when count becomes 1
+}
+
+// add never blocks, because count is reset only after the element is taken.
+func (d *droppedRequests) add() {
+	if d.count.Add(1) == 1 {
+		d.some <- struct{}{}
+	}
+}
+
+// adviseDropped reports dropped requests in the system account, at most once a second, until the service stops.
+func (s *Service) adviseDropped() {
+	var pause <-chan time.Time
+	for some := s.dropped.some; ; {
+		select {
+		case <-some:
+			s.adviseSystem("API.LIMIT_REACHED", "api_limit_reached", map[string]any{"server": s.host.Name(), "dropped": s.dropped.count.Swap(0)})
+			some, pause = nil, time.After(time.Second)
+		case <-pause:
+			some = s.dropped.some
+		case <-s.running.Done():
+			return
+		}
 	}
 }

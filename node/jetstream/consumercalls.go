@@ -83,7 +83,7 @@ func isDurableSourcing(c *api.ConsumerConfig) bool {
 }
 
 func (st *stream) newConsumer(config *api.ConsumerConfig) (*consumer.Consumer, *api.Error) {
-	if limit := st.account.configLimits().MaxConsumers(st.Config()); limit > 0 && !config.Direct && st.consumerCount() >= limit {
+	if limit := st.account.configLimits().MaxConsumers(st.Config()); limit > 0 && st.consumers.isFull(limit, config.Direct) {
 		return nil, api.CodeMaxConsumers.Err()
 	}
 	name := config.Name
@@ -196,6 +196,9 @@ func pauseConsumer(r *request) (any, *api.Error) {
 	}
 	_, c, err := r.consumer()
 	if err != nil {
+		return nil, err
+	}
+	if err := api.CheckTime("pause_until", &body.Until); err != nil {
 		return nil, err
 	}
 	config, until := *c.Config(), body.Until.UTC()

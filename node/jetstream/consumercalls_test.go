@@ -183,3 +183,34 @@ func TestWorkersDrainQueue(t *testing.T) {
 	wiretest.Eventually(t, "the acknowledgements arrive", func() bool { return r.info().AckFloor.Stream == messages })
 	r.holds(0)
 }
+
+func TestLastAttemptIsCommittedFirst(t *testing.T) {
+	for _, tt := range []struct{ name, fields, last, position string }{
+		{"only attempt", `,"max_deliver":1`, "a1", "1/1 0/0 1 0 0"},
+		{"redelivery", `,"max_deliver":2`, "a1#2", "2/1 0/0 1 1 0"},
+		{"push", `,"max_deliver":1,"deliver_subject":"d"`, "a1", "1/1 0/0 1 0 0"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := startServer(t)
+			r := s.newReader("", "a")
+			if r.configure(tt.fields); tt.name == "redelivery" {
+				r.pull("", "x")
+				r.ack(1, "-NAK")
+			}
+			resume := sync.OnceFunc(s.disk.Hang())
+			defer resume()
+			if tt.name == "push" {
+				r.subscribe("d", "")
+			} else {
+				r.pull(`{"batch":1,"max_bytes":1000}`)
+			}
+			wiretest.Eventually(t, "the attempt is counted", func() bool { return r.info().NumPending == 0 })
+			r.wantNothing()
+			resume()
+			if r.gets(tt.last); tt.name != "push" {
+				r.want("Batch Completed")
+			}
+			reader{s.rebootAfterPowerCut()}.shows(tt.position)
+		})
+	}
+}

@@ -33,6 +33,20 @@ func (st *stream) consumerCount() int {
 	return st.consumers.visible
 }
 
+// minDirectLimit is the number of direct consumers that a stream may have even if max_consumers is lower. They are
+// counted separately, because a low limit must not lock out mirrors and sources.
+const minDirectLimit = 1000
+
+// isFull reports whether max_consumers forbids another consumer of the given kind.
+func (t *streamConsumers) isFull(limit int, direct bool) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if direct {
+		return len(t.byName)-t.visible >= max(limit, minDirectLimit)
+	}
+	return t.visible >= limit
+}
+
 // allConsumers returns the consumers, sorted by name.
 func (st *stream) allConsumers() []*consumer.Consumer {
 	st.consumers.mu.RLock()

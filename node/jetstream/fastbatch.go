@@ -178,7 +178,7 @@ func (f *fastBatches) begin(st *stream, r fastReply) *fastBatch {
 	s := f.account.service
 	limits := &s.options().Limits
 	if len(f.open[st]) >= cmp.Or(max(limits.MaxBatchesPerStream, 0), defaultFastPerStream) ||
-		int(s.fastBatches.Load()) >= cmp.Or(max(limits.MaxBatches, 0), defaultFastTotal) {
+		!s.fastBatches.take(f.account, cmp.Or(max(limits.MaxBatches, 0), defaultFastTotal)) {
 		return nil
 	}
 	flow, _ := strconv.ParseUint(string(r.flow), 10, 64) // 0 if it is no number
@@ -200,7 +200,6 @@ func (f *fastBatches) begin(st *stream, r fastReply) *fastBatch {
 		f.open[st] = make(map[string]*fastBatch)
 	}
 	f.open[st][b.id] = b
-	s.fastBatches.Add(1)
 	return b
 }
 
@@ -224,7 +223,7 @@ func (f *fastBatches) remove(b *fastBatch) {
 	if delete(f.open[b.stream], b.id); len(f.open[b.stream]) == 0 {
 		delete(f.open, b.stream)
 	}
-	f.account.service.fastBatches.Add(-1)
+	f.account.service.fastBatches.release(f.account)
 	b.timer.Stop()
 	if b.origin != "" {
 		b.stream.SetOrigin(b.origin, 0, nil)

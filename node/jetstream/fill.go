@@ -2,6 +2,7 @@ package jetstream
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -20,20 +21,29 @@ const (
 	maxFillBytes   = 2 << 20
 )
 
+// maxLargeEntries limits the restores of all accounts that hold a large entry of their archive. A few compressed
+// bytes can make such an entry.
+const maxLargeEntries = 2
+
 // filler stores the entries of an archive in a stream that has not started.
 type filler struct {
 	ctx       context.Context
 	stream    *stream
 	config    *api.StreamConfig // the final one
 	consumers int
+	sourcing  int  // consumers of mirrors and sources
+	hasLarge  bool // it has a slot for a large entry
 	batch     []streams.Pub
 	data      []byte // the bytes of the batch
 }
 
 func (st *stream) fill(ctx context.Context, archive *backup.Reader, config *api.StreamConfig) error {
 	f := &filler{ctx: ctx, stream: st, config: config}
+	archive.BeforeLarge = f.awaitLarge
+	defer f.releaseLarge()
 	positions := mirror.NewPositions(config.Sources)
 	for lastSeq := uint64(0); ctx.Err() == nil; {
+		f.releaseLarge()
 		e, err := archive.Next()
 		switch {
 		case err == io.EOF:
@@ -54,6 +64,28 @@ func (st *stream) fill(ctx context.Context, archive *backup.Reader, config *api.
 		}
 	}
 	return ErrStopped
+}
+
+// awaitLarge waits for a slot for a large entry.
+func (f *filler) awaitLarge() error {
+	a := f.stream.account
+	for start := time.Now(); !a.service.largeEntries.take(a, maxLargeEntries); time.Sleep(5 * time.Millisecond) {
+		if f.ctx.Err() != nil {
+			return ErrStopped
+		}
+		if time.Since(start) > nextChunkTimeout {
+			return errors.New("other restores use the memory for large messages; try again later")
+		}
+	}
+	f.hasLarge = true
+	return nil
+}
+
+func (f *filler) releaseLarge() {
+	if a := f.stream.account; f.hasLarge {
+		f.hasLarge = false
+		a.service.largeEntries.release(a)
+	}
 }
 
 // commit waits for a proposal and returns its error.
@@ -87,7 +119,10 @@ func (f *filler) flush() error {
 			return fmt.Errorf("message %d: %w", rest[0].Seq, err)
 		}
 	}
-	f.batch, f.data = f.batch[:0], f.data[:0]
+	clear(f.batch)
+	if f.batch, f.data = f.batch[:0], f.data[:0]; f.hasLarge {
+		f.data = nil
+	}
 	return nil
 }
 
@@ -119,10 +154,12 @@ func (f *filler) removeGone(state *api.StreamState) error {
 
 func (f *filler) addConsumer(c *streams.Consumer) error {
 	limits := f.stream.account.configLimits()
-	if !c.Config.Sourcing {
+	if c.Config.Sourcing {
+		f.sourcing++
+	} else {
 		f.consumers++
 	}
-	if limit := limits.MaxConsumers(f.config); limit > 0 && f.consumers > limit {
+	if limit := limits.MaxConsumers(f.config); limit > 0 && (f.consumers > limit || f.sourcing > max(limit, minDirectLimit)) {
 		return api.CodeMaxConsumers.Err()
 	}
 	c.Config.Replicas = min(c.Config.Replicas, f.config.Replicas)

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"shoal/node/pubsub"
+	"shoal/streams/api"
 )
 
 // maxLaneBytes limits the size of the jobs that wait in one account.
@@ -59,6 +60,15 @@ func (l *lanes) add(key laneKey, j job) bool {
 		l.workers.Go(func() { l.work(key) })
 	}
 	return true
+}
+
+// call runs f in the lane of a stream's calls, and waits for it.
+func (l *lanes) call(stream string, f func() *api.Error) *api.Error {
+	done := make(chan *api.Error, 1)
+	if !l.add(laneKey{laneCalls, stream}, job{run: func(*outbox) { done <- f() }}) {
+		return api.CodeTooManyRequests.Err()
+	}
+	return <-done
 }
 
 // refuse sends a response on behalf of the intake. It drops the response if too many wait.

@@ -9,6 +9,7 @@ import (
 )
 
 // refuseIn answers API requests in the given accounts, and in no others, with the error that they have no streams.
+// The system account may also purge an account.
 func (s *Service) refuseIn(accounts map[string]bool, system string) {
 	for name, l := range s.refusers {
 		if !accounts[name] {
@@ -27,7 +28,10 @@ func (s *Service) refuseIn(accounts map[string]bool, system string) {
 		s.refusers[name] = l
 		handle := func(m *pubsub.Message) {
 			// A nats-server copies the requests of all its accounts to the system account.
-			if isCopy := name == system && api.Header(m.Header, headerRequestInfo) != nil; m.Reply != "" && !isCopy {
+			if name == system && (api.Header(m.Header, headerRequestInfo) != nil || s.takePurge(l, m)) {
+				return
+			}
+			if m.Reply != "" && !isAPISubject([]byte(m.Reply)) {
 				s.send(l, refusal(m))
 			}
 		}

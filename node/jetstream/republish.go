@@ -2,6 +2,8 @@ package jetstream
 
 import (
 	"slices"
+	"strconv"
+	"sync/atomic"
 
 	"shoal/node/pubsub"
 	"shoal/streams"
@@ -9,10 +11,18 @@ import (
 	"shoal/subjects"
 )
 
+// A message that is republished more than once counts its hops in a header, which ends a cycle of streams.
+// Validation cannot find all cycles, because they may lead through mappings, sources and other accounts.
+const (
+	headerHops = "Shoal-Republish-Hops"
+	maxHops    = 8
+)
+
 // republishing caches the compiled transform of a configuration.
 type republishing struct {
 	config    *api.Republish
 	transform *subjects.Transform
+	warned    atomic.Bool // of a cycle
 }
 
 // republish publishes the messages of one write again. It runs in a goroutine of the engine.
@@ -53,6 +63,17 @@ func (st *stream) appendRepublished(batch []pubsub.Message, m *streams.Msg, prev
 		return batch
 	}
 	out := pubsub.Message{Subject: subject, Header: appendNumberHeader(originHeader(st.Name(), m), headerLastSeq, prev), Payload: m.Payload}
+	if api.Header(m.Header, headerStream) != nil {
+		hops, _ := strconv.ParseUint(string(api.Header(m.Header, headerHops)), 10, 64) // missing after the first hop
+		if hops >= maxHops {
+			if !r.warned.Swap(true) {
+				st.account.service.log.Warn("A message is not republished again; check the republish settings of the streams for a cycle",
+					"account", st.account.name, "stream", st.Name(), "hops", hops)
+			}
+			return batch
+		}
+		out.Header = appendNumberHeader(appendHeadersExcept(nil, out.Header, headerHops), headerHops, max(hops, 1)+1)
+	}
 	if config.HeadersOnly {
 		out.Header, out.Payload = appendNumberHeader(out.Header, headerMsgSize, uint64(len(m.Payload))), nil
 	}

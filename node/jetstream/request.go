@@ -51,6 +51,7 @@ func (a *account) takeRequest(op *wire.Op) {
 	}
 	if !a.lanes.add(key, job{size, r.execute}) {
 		r.count(true)
+		a.service.dropped.add()
 		a.lanes.refuse(pubsub.Message{Subject: r.reply, Payload: r.call.encode(nil, api.CodeTooManyRequests.Err())})
 	}
 }

@@ -17,6 +17,9 @@ const (
 	nextChunkTimeout  = time.Minute // an import may have to wait for its origin
 )
 
+// maxRestores limits the restores of all accounts. Each has up to about 16 MiB of buffers, besides a large entry.
+const maxRestores = 64
+
 func restoreStream(r *request) (any, *api.Error) {
 	if r.isEmpty() {
 		return nil, api.CodeBadRequest.Err()
@@ -38,11 +41,21 @@ func restoreStream(r *request) (any, *api.Error) {
 	if err := a.checkSpace(config.Storage, max(config.MaxBytes, int64(body.State.Bytes))); err != nil {
 		return nil, err
 	}
+	restores := &a.service.restores
+	if !restores.take(a, maxRestores) {
+		return nil, api.CodeTooManyRequests.Err()
+	}
 	st, err := a.addStream(config.ForRestore(), time.Time{})
 	if err != nil {
+		restores.release(a)
 		return nil, err
 	}
-	if err = a.startTransfer(func(ctx context.Context, local *pubsub.Local) { st.restore(ctx, local, r, config) }); err != nil {
+	err = a.startTransfer(func(ctx context.Context, local *pubsub.Local) {
+		defer restores.release(a)
+		st.restore(ctx, local, r, config)
+	})
+	if err != nil {
+		restores.release(a)
 		st.abandonRestore(err)
 	}
 	return nil, err
@@ -78,19 +91,15 @@ func (st *stream) restore(ctx context.Context, local *pubsub.Local, r *request, 
 
 // completeRestore gives the stream its real configuration and starts it, in its lane.
 func (st *stream) completeRestore(config *api.StreamConfig) (info *api.StreamInfo, _ error) {
-	done := make(chan *api.Error, 1)
-	complete := func(*outbox) {
+	complete := func() *api.Error {
 		err := st.storeConfig(config)
 		if err == nil {
 			st.start()
 			info = st.info()
 		}
-		done <- err
+		return err
 	}
-	if !st.account.lanes.add(laneKey{stream: st.Name()}, job{run: complete}) {
-		return nil, api.CodeTooManyRequests.Err()
-	}
-	if err := <-done; err != nil {
+	if err := st.account.lanes.call(st.Name(), complete); err != nil {
 		return nil, err
 	}
 	return info, nil

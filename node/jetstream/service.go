@@ -58,6 +58,7 @@ type Service struct {
 	diskSize atomic.Int64 // the default of MaxStorage
 	started  chan struct{}
 	reloads  chan chan struct{} // holds a reload that Run has not begun; Run closes the element when done
+	purges   chan func()        // for Run
 	running  context.Context    // its cause is the reason for the stop
 	stop     context.CancelCauseFunc
 
@@ -68,7 +69,10 @@ type Service struct {
 	reporter       reporter
 	space          spaceLock
 	requests       requestCounts
-	fastBatches    atomic.Int64 // open in all accounts
+	dropped        droppedRequests
+	fastBatches    slots
+	restores       slots
+	largeEntries   slots
 	overloadLogged atomic.Int64 // number of the last interval with a log line
 	ackBuffers     sync.Pool
 	consumers      *consumer.Pool
@@ -86,6 +90,8 @@ func New(broker *pubsub.Broker, host Host, o Options) (*Service, error) {
 		reporter: reporter{jobs: make(chan func())},
 		started:  make(chan struct{}),
 		reloads:  make(chan chan struct{}, 1),
+		purges:   make(chan func(), maxPurges),
+		dropped:  droppedRequests{some: make(chan struct{}, 1)},
 		refusers: make(map[string]*pubsub.Local),
 	}
 	s.running, s.stop = context.WithCancelCause(context.Background())
@@ -121,6 +127,7 @@ func (s *Service) run() (err error) {
 		FS:               fs,
 		Log:              s.log,
 		Batch:            o.batchLimits(),
+		IsShared:         s.isShared,
 		OnRepublish:      s.republish,
 		OnBatchAbandoned: s.adviseBatchAbandoned,
 		OnFull:           s.adviseOutOfStorage,
@@ -165,12 +172,15 @@ func (s *Service) serve() error {
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
 	reporting.Go(func() { s.reporter.run(s.running.Done()) })
+	reporting.Go(s.adviseDropped)
 	close(s.started)
 	for {
 		select {
 		case done := <-s.reloads:
 			s.configure()
 			close(done)
+		case purge := <-s.purges:
+			purge()
 		case <-s.running.Done():
 			s.refuseIn(nil, "")
 			for _, a := range s.accountList() {

@@ -47,6 +47,7 @@ func (c *ConsumerConfig) Prepare(stream *StreamConfig, limits Limits, pedantic b
 	r.refuse(limit > 0 && c.InactiveThreshold > limit, CodeInactiveThresholdTooLarge, limit)
 	c.checkFilters(r)
 	c.checkStart(r)
+	r.err = cmp.Or(r.err, CheckTime("opt_start_time", c.OptStartTime), CheckTime("pause_until", c.PauseUntil))
 	c.checkPriority(r)
 	if stream.Retention == RetentionWorkQueue && !c.Direct {
 		r.refuse(c.AckPolicy != AckExplicit && c.AckPolicy != AckFlowControl, CodeWorkQueueAck)

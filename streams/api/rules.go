@@ -151,3 +151,14 @@ func (r *rules) refuseLong(n int, name string) bool {
 	}
 	return n > maxList
 }
+
+// CheckTime refuses a time that JSON can decode but not encode, in its own zone or in UTC. t may be nil.
+func CheckTime(field string, t *time.Time) *Error {
+	if t == nil {
+		return nil
+	}
+	if _, err := t.MarshalText(); err != nil || t.UTC().Year() < 0 || t.UTC().Year() > 9999 {
+		return CodeInvalidJSON.Err(field + " must be in the years 0 to 9999, with a zone offset below 24 hours")
+	}
+	return nil
+}

@@ -36,6 +36,7 @@ func (c *StreamConfig) checkMirror(r *rules) {
 	_, _, found := findConflict(m.filters(), overlap)
 	r.refuse(found, CodeMirrorFiltersOverlap)
 	m.External.check(r)
+	r.err = cmp.Or(r.err, CheckTime("opt_start_time", m.OptStartTime))
 }
 
 func (c *StreamConfig) checkSources(r *rules) {
@@ -56,6 +57,7 @@ func (c *StreamConfig) checkSources(r *rules) {
 		_, _, found := findConflict(s.filters(), nested)
 		r.refuse(found, CodeSourceFiltersOverlap)
 		s.External.check(r)
+		r.err = cmp.Or(r.err, CheckTime("opt_start_time", s.OptStartTime))
 
 		id := identity{stream: s.Name, selection: fmt.Sprint(s.filters(), s.SubjectTransforms)}
 		if s.External != nil {

@@ -23,7 +23,8 @@ const (
 	stateName      = "state.json"
 	consumerPrefix = "consumers/"
 
-	maxEntrySize = 65 << 20 // the largest payload, and a subject
+	maxEntrySize   = 65 << 20       // the largest payload, and a subject
+	largeEntrySize = 1<<20 + 64<<10 // the same with the default of max_payload
 )
 
 // ErrFormat means that the input is compressed correctly but is another kind of archive.
@@ -86,6 +87,10 @@ func (w *Writer) Close() error { return cmp.Or(w.write(state.Msg{}), w.out.Close
 
 // Reader reads an archive.
 type Reader struct {
+	// BeforeLarge, if not nil, is called before an entry of much more than 1 MiB is read. It may wait, or refuse
+	// the entry. The next call of Next frees the entry's memory.
+	BeforeLarge func() error
+
 	in       *bufio.Reader
 	data     []byte
 	hasState bool
@@ -98,6 +103,9 @@ func NewReader(r io.Reader) *Reader { return &Reader{in: bufio.NewReader(s2.NewR
 // Next returns the next entry, or io.EOF if the input ends after the end mark. The bytes of a message are valid
 // until the next call. Sequences ascend.
 func (r *Reader) Next() (e Entry, err error) {
+	if len(r.data) > largeEntrySize {
+		r.data = nil
+	}
 	m, err := r.read()
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return e, errors.New("the archive is incomplete")
@@ -144,6 +152,11 @@ func (r *Reader) read() (m state.Msg, err error) {
 	size := name + header + payload
 	if max(name, header, payload, size) > maxEntrySize {
 		return m, errors.New("an entry of the archive is too large")
+	}
+	if size > largeEntrySize && r.BeforeLarge != nil {
+		if err := r.BeforeLarge(); err != nil {
+			return m, err
+		}
 	}
 	if err := r.fill(int(size)); err != nil {
 		return m, err

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"shoal/node/pubsub"
 )
@@ -25,9 +26,10 @@ type Host interface {
 
 // Account holds what the consumers of one account share.
 type Account struct {
-	pool       *Pool
-	host       Host
-	name, hash string
+	pool         *Pool
+	host         Host
+	name, hash   string
+	waitingBytes atomic.Int64 // see maxWaitingBytes
 
 	mu      sync.RWMutex           // guards targets
 	targets map[string][]*Consumer // push consumers by deliver subject

@@ -19,7 +19,7 @@ const (
 
 // deliver sends one batch of at most n messages, overdue ones first. It reports whether no message is left.
 func (t *turn) deliver(n int) (drained bool) {
-	if n == 0 || t.paused || !t.started {
+	if n == 0 || t.paused || !t.started || t.held != nil {
 		return false
 	}
 	if t.now < t.pace.notBefore {
@@ -114,6 +114,7 @@ func (t *turn) send(m *streams.Msg, deliveries, unread uint64) bool {
 	if deliveries == 1 {
 		unread++
 	}
+	t.sending = delivery{count: deliveries, seq: m.Seq}
 	if t.push != nil && !t.sendPushed(&out) || t.push == nil && !t.sendPulled(&out, unread) {
 		return false
 	}

@@ -21,7 +21,9 @@
 //
 //   - A message counts as delivered only if it had a subscriber.
 //   - An acknowledgement is confirmed only after it is synced. Deliveries and unconfirmed acknowledgements are
-//     synced a few milliseconds later, so a crash may repeat them, even beyond max_deliver.
+//     synced a few milliseconds later, so a crash may repeat them.
+//   - The last attempt that max_deliver permits is synced before it is made (lastattempt.go). It counts even if the
+//     node crashes or the subscriber leaves in between.
 //   - Delivery waits for a slow client, with or without flow control, unless the subject has a faster subscriber.
 //   - A damaged message stops its consumer. It is never skipped.
 package consumer

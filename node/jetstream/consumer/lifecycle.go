@@ -178,6 +178,7 @@ func (t *turn) replaceCursor(cursor *streams.Cursor) {
 // Reset forgets all deliveries and continues at seq, or behind the ack floor if seq is 0. Once that is stored, and
 // before the next delivery, it calls respond with the new state.
 func (c *Consumer) Reset(seq uint64, respond func(*api.ConsumerInfo)) *api.Error {
+	c.suspend()
 	info := c.newInfo()
 	err := c.commit(func(t *turn, done func(streams.Result)) {
 		start := streams.SeqPair{Stream: seq - 1}
@@ -211,7 +212,7 @@ func (c *Consumer) Reset(seq uint64, respond func(*api.ConsumerInfo)) *api.Error
 // Reattach is Update and Reset for a mirror or source that has come back. It has stored the messages before the start
 // sequence of its configuration.
 func (c *Consumer) Reattach(config *api.ConsumerConfig, respond func(*api.ConsumerInfo)) *api.Error {
-	c.do(func(t *turn) { t.started = false })
+	c.suspend()
 	defer c.resume()
 	if err := c.Update(config); err != nil {
 		return err
@@ -250,8 +251,11 @@ func (c *Consumer) Delete() *api.Error {
 
 // Close ends the waiting requests and releases the consumer. deleted is false if the node only stops serving it.
 func (c *Consumer) Close(deleted bool) {
+	c.suspend()
 	c.do(func(t *turn) {
+		t.held = nil // its commit has failed
 		for _, r := range t.pull.waiting {
+			t.refund(r)
 			if deleted {
 				t.sendStatus(r.reply, status(statusDeleted))
 			} else {

@@ -9,10 +9,15 @@ import (
 	"shoal/streams/api"
 )
 
+// maxWaitingBytes limits the waiting requests of an account, because its clients choose max_waiting. Each consumer
+// may have one request regardless, so that none starves.
+const maxWaitingBytes = 64 << 20
+
 // pullState holds the requests of a pull consumer.
 type pullState struct {
 	waiting   []*request // by priority, and then in the order in which they get messages
 	nextCheck instant    // no request expires or needs a heartbeat earlier
+	nextSweep instant    // the earliest time to make room in a full list
 	pin       *pin       // nil if no client is pinned
 }
 
@@ -36,11 +41,12 @@ func (t *turn) executePull(reply, body string) {
 		return
 	}
 	p := &t.pull
-	if len(p.waiting) >= t.config.MaxWaiting {
+	if t.isFull() && t.now >= p.nextSweep {
+		p.nextSweep = t.now.add(scanPause(len(p.waiting)))
 		t.servePull() // requests that arrive together need not wait together
 		t.dropAbandoned()
 	}
-	if len(p.waiting) >= t.config.MaxWaiting {
+	if t.isFull() {
 		if r.Heartbeat == 0 { // other clients would ask again at once; they notice the missing heartbeats instead
 			t.sendStatus(reply, status(statusExceeded+"MaxWaiting"))
 		}
@@ -55,7 +61,19 @@ func (t *turn) executePull(reply, body string) {
 	r.delayHeartbeat(t.now)
 	p.nextCheck = min(p.nextCheck, r.deadline, r.heartbeatAt)
 	p.insert(r)
+	const overhead = 192
+	r.size = int64(overhead + len(r.reply) + len(r.Group) + len(r.PinID))
+	t.account.waitingBytes.Add(r.size)
 }
+
+// isFull reports whether no further request may wait.
+func (t *turn) isFull() bool {
+	n := len(t.pull.waiting)
+	return n >= t.config.MaxWaiting || n > 0 && t.account.waitingBytes.Load() >= maxWaitingBytes
+}
+
+// refund returns the memory of a request that no longer waits to the account.
+func (t *turn) refund(r *request) { t.account.waitingBytes.Add(-r.size) }
 
 // admit returns the status that ends a new request at once, or "".
 func (t *turn) admit(r *request) string {
@@ -151,14 +169,25 @@ func (t *turn) checkRequests() {
 // endRequests removes the requests for which end reports true.
 func (t *turn) endRequests(end func(*request) bool) {
 	before := len(t.pull.waiting)
-	if t.pull.waiting = slices.DeleteFunc(t.pull.waiting, end); len(t.pull.waiting) < before {
+	if t.dropRequests(end); len(t.pull.waiting) < before {
 		t.activity.last = t.now
 	}
 }
 
+// dropRequests is endRequests, but does not count as activity.
+func (t *turn) dropRequests(drop func(*request) bool) {
+	t.pull.waiting = slices.DeleteFunc(t.pull.waiting, func(r *request) bool {
+		dropped := drop(r)
+		if dropped {
+			t.refund(r)
+		}
+		return dropped
+	})
+}
+
 // dropAbandoned removes the requests whose reply subjects have no subscriber.
 func (t *turn) dropAbandoned() {
-	t.pull.waiting = slices.DeleteFunc(t.pull.waiting, func(r *request) bool { return t.out.Reach(r.reply) == pubsub.ReachNone })
+	t.dropRequests(func(r *request) bool { return t.out.Reach(r.reply) == pubsub.ReachNone })
 }
 
 // sendPulled gives a message to the first request that takes it. unread includes the message if it is new.
@@ -169,6 +198,7 @@ func (t *turn) sendPulled(m *pubsub.Pushed, unread uint64) bool {
 		sent, ended := t.offer(r, *m, unread)
 		switch {
 		case ended:
+			t.refund(r)
 			p.waiting, t.activity.last = slices.Delete(p.waiting, i, i+1), t.now
 		case !sent:
 			i++
@@ -212,7 +242,7 @@ func (t *turn) offer(r *request, m pubsub.Pushed, unread uint64) (sent, ended bo
 		t.sendStatus(r.reply, r.ending(statusTooLarge))
 		return false, true
 	}
-	if m.To = r.reply; !t.out.Push(&m) {
+	if m.To = r.reply; !t.emitMessage(&m) {
 		return false, true
 	}
 	r.Batch, r.served = max(r.Batch, 0)-1, true

@@ -72,7 +72,7 @@ func (t *turn) sendPushed(m *pubsub.Pushed) bool {
 	if m.To = t.config.DeliverSubject; p.inFlight > p.window {
 		return false
 	}
-	if !t.out.Push(m) {
+	if !t.emitMessage(m) {
 		t.wakeBy(t.now.add(retryInterval)) // permissions may deny the subject, and their change wakes no consumer
 		return false
 	}
@@ -92,7 +92,7 @@ func (t *turn) flowSubject() []byte {
 func (t *turn) requestFlow() {
 	if p := t.push; p.flowID == "" {
 		p.flowID, p.flowBytes = rand.Text()[:4], p.inFlight
-		t.out.Push(&pubsub.Pushed{To: t.config.DeliverSubject, Reply: t.flowSubject(), Header: status(statusFlowControl)})
+		t.emitStatus(&pubsub.Pushed{To: t.config.DeliverSubject, Reply: t.flowSubject(), Header: status(statusFlowControl)})
 	}
 }
 

@@ -39,7 +39,7 @@ func (t *turn) findOverdue() {
 	if len(t.overdue) > 2*t.unacked.len() {
 		t.forgetOverdue() // most of the queue is outdated
 	}
-	if t.now < t.nextOverdue {
+	if t.now < t.nextOverdue || t.held != nil {
 		return
 	}
 	var overdue []*entry

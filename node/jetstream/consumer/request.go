@@ -26,6 +26,7 @@ type request struct {
 	PinID         string        `json:"id"`
 
 	reply                 string
+	size                  int64 // counts toward maxWaitingBytes
 	isJSON                bool
 	served                bool // it has got a message
 	busy                  bool // the client had a backlog at the last attempt

@@ -45,7 +45,7 @@ func status(line string, fields ...string) []byte {
 }
 
 func (t *turn) sendStatus(to string, header []byte) bool {
-	return t.out.Push(&pubsub.Pushed{To: to, Header: header})
+	return t.emitStatus(&pubsub.Pushed{To: to, Header: header})
 }
 
 func (t *turn) heartbeat() []byte {

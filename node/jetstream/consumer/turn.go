@@ -34,6 +34,7 @@ type Consumer struct {
 	position
 	pull     pullState
 	push     *pushState // nil for a pull consumer
+	held     *heldBatch // nil unless deliveries wait for a commit
 	pace     pace
 	activity activity
 	timer    *time.Timer // nil until it is needed
@@ -55,6 +56,7 @@ type turn struct {
 	addressLen               int    // of the part of reply that all messages share
 	stamp                    []byte // the text of stampOf
 	stampOf                  int64
+	sending                  delivery // its count and sequence
 
 	progress      streams.Progress
 	changed       bool // the position must be reported
@@ -90,11 +92,13 @@ func (t *turn) run(c *Consumer, f func(*turn)) bool {
 	}()
 	t.Consumer, t.config, t.now, t.wakeAt = c, c.Config(), c.account.pool.now(), never
 	t.out.UseAccount(c.account.name)
+	t.releaseHeld()
 	t.checkPause()
 	t.dropRemoved()
 	t.executeEvents()
 	f(t)
 	t.out.Flush()
+	t.commitHeld()
 	t.report(nil)
 	t.setTimer()
 	return true
@@ -111,7 +115,7 @@ func (t *turn) serve() {
 	} else {
 		t.servePull()
 	}
-	if cap(t.unacked.items) > 0 { // findOverdue also frees an empty list
+	if cap(t.unacked.items) > 0 && t.held == nil { // findOverdue also frees an empty list
 		t.wakeBy(t.nextOverdue)
 	}
 	if t.checkInactive() {
