@@ -390,3 +390,19 @@ func TestPodsRun(t *testing.T) {
 		}
 	}
 }
+
+func TestPodKeepsStreams(t *testing.T) {
+	o := load(t)
+	_, c := o.pod()
+	const dir = "/data"
+	claims := o.set.Spec.VolumeClaimTemplates
+	if len(claims) != 1 || !slices.Contains(c.VolumeMounts, core.VolumeMount{Name: claims[0].Name, MountPath: dir}) ||
+		!bytes.Contains(read(t, "docker", "Dockerfile"), []byte("STATE_DIRECTORY="+dir+"\n")) {
+		t.Errorf("the store directory of the image is not on a persistent volume: %v", c.VolumeMounts)
+	}
+	for _, probe := range []*core.Probe{c.StartupProbe, c.ReadinessProbe} {
+		if !strings.Contains(probe.HTTPGet.Path, "js-server-only=true") {
+			t.Errorf("%s depends on the disk", probe.HTTPGet.Path)
+		}
+	}
+}

@@ -38,6 +38,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -70,17 +71,18 @@ spec:
               protocol: UDP
             - name: monitoring
               containerPort: 8222
-          # Passes once the server knows the subscriptions of its peers.
+          # Passes once the server knows the subscriptions of its peers. This probe and the next ignore streams, because
+          # a server with a slow or failed disk still delivers ordinary messages.
           startupProbe:
             httpGet:
-              path: /healthz
+              path: /healthz?js-server-only=true
               port: monitoring
             periodSeconds: 2
             failureThreshold: 60
           # Fails while the server is a lame duck, is draining, or has lost all peers.
           readinessProbe:
             httpGet:
-              path: /healthz?min-peers=1
+              path: /healthz?js-server-only=true&min-peers=1
               port: monitoring
             periodSeconds: 5
             failureThreshold: 2
@@ -110,6 +112,9 @@ spec:
             capabilities:
               drop: ["ALL"]
           volumeMounts:
+            # Holds the streams, if args has --jetstream.
+            - name: data
+              mountPath: /data
             # Holds the admin socket, which preStop and kubectl exec use.
             - name: run
               mountPath: /run
@@ -127,3 +132,11 @@ spec:
             items:
               - key: token
                 path: password
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: ["ReadWriteOnce"]
+        resources:
+          requests:
+            storage: 10Gi
