@@ -31,6 +31,8 @@ func streamCommand(std console.Streams) *cli.Command {
 			streamGet(),
 			action{name: "subjects", args: "STREAM [PATTERN]", usage: "count the messages of each subject", json: true, run: listSubjects},
 			action{name: "rmm", args: "STREAM SEQUENCE", usage: "delete one message", destructive: true, run: removeMessage},
+			streamBackup(),
+			streamRestore(),
 			streamPurge(),
 			action{name: "rm", args: "STREAM", usage: "delete a stream and its consumers", destructive: true, run: removeStream},
 		), streamImportCommand(std)),

@@ -124,8 +124,7 @@ func (im *streamImport) importStream(ctx context.Context, abort context.CancelCa
 		}
 		return fmt.Errorf("%s was not imported: %w", name, err)
 	}
-	s := report.State
-	im.say("Imported %s: %s up to sequence %d, %s", name, console.Plural(int(s.Msgs), "message"), s.LastSeq, console.Plural(s.Consumers, "consumer"))
+	im.say("Imported %s: %s", name, contentsOf(&report.State))
 	switch behind := console.Plural(int(report.Behind), "newer message"); {
 	case report.Behind > 0 && im.cutover:
 		return fmt.Errorf("%s was imported, but the origin has stored %s since the cutover", name, behind)

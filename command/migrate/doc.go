@@ -6,5 +6,7 @@
 // the target, so the stream appears there completely or not at all. It creates no consumer on the origin, because
 // that could take messages from a work queue.
 //
+// A [Transfer] does one half of that: it saves a stream in a directory, or restores it from there.
+//
 // Start reading at import.go.
 package migrate

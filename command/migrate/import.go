@@ -61,13 +61,13 @@ type importer struct {
 
 // Import copies a stream that the target does not have yet. If it fails, it undoes its changes to both servers.
 func Import(ctx context.Context, from, to *nats.Conn, stream string, o Options) (report Report, err error) {
-	origin := server{ctx, from, "origin", stream}
+	origin := server{ctx: ctx, conn: from, role: "origin", stream: stream}
 	im := &importer{Options: o, origin: origin, fence: fence{origin: origin}}
 	info, err := origin.info(false)
 	if err != nil {
 		return report, err
 	}
-	out, err := im.begin(server{ctx, to, "target", stream}, info)
+	out, err := im.begin(server{ctx: ctx, conn: to, role: "target", stream: stream}, info)
 	if err != nil {
 		return report, err
 	}
@@ -114,9 +114,7 @@ func (im *importer) begin(target server, info *streamInfo) (upload, error) {
 	}
 	delete(info.Config, "num_replicas")
 	delete(info.Config, "placement")
-	var response api.RestoreResponse
-	err := target.call("STREAM.RESTORE", map[string]any{"config": info.Config, "state": info.State}, &response)
-	out := upload{target, response.DeliverSubject}
+	out, err := target.upload(backupHead{info.Config, info.State})
 	im.archive, im.created = backup.NewWriter(out), info.Created
 	return out, err
 }

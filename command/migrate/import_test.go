@@ -40,7 +40,7 @@ func start(t *testing.T) server {
 	nc, err := nats.Connect(n.ClientURL(), nats.Timeout(wiretest.Timeout))
 	check(t, err)
 	t.Cleanup(nc.Close)
-	return server{t.Context(), nc, "test", "S"}
+	return server{ctx: t.Context(), conn: nc, role: "test", stream: "S"}
 }
 
 // do makes requests, each given as a subject, a space and a body.

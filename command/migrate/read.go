@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -24,15 +25,12 @@ const (
 // caller has a slower way that also works with older servers, whose snapshots have another format.
 func (s server) snapshot(withConsumers bool) iter.Seq[backup.Entry] {
 	return func(yield func(backup.Entry) bool) {
-		sub, err := s.conn.SubscribeSync(s.conn.NewInbox())
+		in, err := s.download(withConsumers, nil)
 		if err != nil {
 			return
 		}
-		defer sub.Unsubscribe()
-		if s.call("STREAM.SNAPSHOT", api.SnapshotRequest{DeliverSubject: sub.Subject, NoConsumers: !withConsumers}, nil) != nil {
-			return
-		}
-		for archive := backup.NewReader(&download{ctx: s.ctx, sub: sub}); ; {
+		defer in.sub.Unsubscribe()
+		for archive := backup.NewReader(in); ; {
 			if e, err := archive.Next(); err != nil || !yield(e) {
 				return
 			}
@@ -42,14 +40,27 @@ func (s server) snapshot(withConsumers bool) iter.Seq[backup.Entry] {
 
 // download reads the chunks of a snapshot.
 type download struct {
-	ctx    context.Context
+	server
 	sub    *nats.Subscription
 	unread []byte
 }
 
+// download starts a snapshot and decodes the response into head, which may be nil. The caller ends the subscription.
+func (s server) download(withConsumers bool, head any) (*download, error) {
+	sub, err := s.conn.SubscribeSync(s.conn.NewInbox())
+	if err != nil {
+		return nil, err
+	}
+	if err := s.call("STREAM.SNAPSHOT", api.SnapshotRequest{DeliverSubject: sub.Subject, NoConsumers: !withConsumers}, head); err != nil {
+		sub.Unsubscribe()
+		return nil, err
+	}
+	return &download{server: s, sub: sub}, nil
+}
+
 func (d *download) Read(b []byte) (int, error) {
 	if len(d.unread) == 0 {
-		ctx, cancel := context.WithTimeout(d.ctx, requestTimeout)
+		ctx, cancel := context.WithTimeout(d.ctx, cmp.Or(d.timeout, requestTimeout))
 		defer cancel()
 		m, err := d.sub.NextMsgWithContext(ctx)
 		if err == nil && m.Reply != "" {
@@ -59,6 +70,9 @@ func (d *download) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		if d.unread = m.Data; len(m.Data) == 0 {
+			if status := m.Header.Get("Status"); status != "" && status != "204" {
+				return 0, fmt.Errorf("%s: the snapshot ended with %q", d.role, status+" "+m.Header.Get("Description"))
+			}
 			return 0, io.EOF
 		}
 	}

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,15 +18,21 @@ const requestTimeout = 30 * time.Second
 
 // server makes requests about one stream.
 type server struct {
-	ctx    context.Context
-	conn   *nats.Conn
-	role   string // for errors
-	stream string
+	ctx     context.Context
+	conn    *nats.Conn
+	role    string // for errors
+	stream  string
+	domain  string        // optional
+	timeout time.Duration // 0 means requestTimeout
 }
 
 // call makes the request "$JS.API.<name>.<stream>".
 func (s server) call(name string, body, result any) error {
-	return s.requestJSON("$JS.API."+name+"."+s.stream, body, result)
+	prefix := "$JS.API."
+	if s.domain != "" {
+		prefix = "$JS." + s.domain + ".API."
+	}
+	return s.requestJSON(prefix+name+"."+s.stream, body, result)
 }
 
 func (s server) requestJSON(subject string, body, result any) error {
@@ -38,7 +45,8 @@ func (s server) requestJSON(subject string, body, result any) error {
 
 // request decodes the response into result, which may be nil. A refusal wraps an [api.Error].
 func (s server) request(subject string, data []byte, result any) error {
-	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+	timeout := cmp.Or(s.timeout, requestTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	m, err := s.conn.RequestWithContext(ctx, subject, data)
 	var head struct{ Error *api.Error }
@@ -46,7 +54,7 @@ func (s server) request(subject string, data []byte, result any) error {
 	case errors.Is(err, nats.ErrNoResponders):
 		err = fmt.Errorf("nothing answers %s; are streams enabled there?", subject)
 	case errors.Is(err, context.DeadlineExceeded):
-		err = fmt.Errorf("no response to %s within %v; may this user publish there?", subject, requestTimeout)
+		err = fmt.Errorf("no response to %s within %v; may this user publish there?", subject, timeout)
 	case err != nil:
 	case json.Unmarshal(m.Data, &head) == nil && head.Error != nil:
 		err = head.Error
@@ -98,6 +106,13 @@ func (s server) uncancelled() server {
 type upload struct {
 	server
 	subject string
+}
+
+// upload starts a restore.
+func (s server) upload(head backupHead) (upload, error) {
+	var response api.RestoreResponse
+	err := s.call("STREAM.RESTORE", head, &response)
+	return upload{s, response.DeliverSubject}, err
 }
 
 func (u upload) Write(b []byte) (n int, err error) {
