@@ -11,10 +11,7 @@ import (
 func (s *State) checkpoint() []byte {
 	b := append(make([]byte, 0, s.checkpointSize+s.checkpointSize/8), version)
 	b = putUints(putInt(b, s.now), s.lastStream, s.lastFile)
-	b = putLen(b, len(s.jumps))
-	for _, j := range s.jumps {
-		b = putInt(putInt(b, j.at), j.by)
-	}
+	b = putJumps(b, s.jumps)
 	b = putLen(b, len(s.accounts))
 	for _, name := range s.Accounts() {
 		b = putInt(putBytes(b, name), s.accounts[name].Limit)
@@ -24,9 +21,11 @@ func (s *State) checkpoint() []byte {
 		b = putBool(putInt(putUints(b, f.ID), f.Size), f.Erase)
 	}
 	b = putLen(b, len(s.streams))
-	for _, st := range s.Streams() {
+	streams := s.Streams()
+	for _, st := range streams {
 		b = putStream(b, st)
 	}
+	b = putTransits(b, streams)
 	s.checkpointSize = len(b)
 	return b
 }
@@ -38,11 +37,7 @@ func Restore(checkpoint []byte, archive Archive) (_ *State, err error) {
 	if v := d.uint(); v != version {
 		return nil, fmt.Errorf("%w %d of the checkpoint", ErrVersion, v)
 	}
-	s.now, s.lastStream, s.lastFile = d.int(), d.uint(), d.uint()
-	require(s.now >= 0 && s.now < maxTime+(Never-maxTime)/2, "invalid time")
-	for range d.upTo(maxJumps) {
-		s.jumps = append(s.jumps, jump{d.int(), d.int()})
-	}
+	s.now, s.lastStream, s.lastFile, s.jumps = d.time(), d.uint(), d.uint(), d.jumps()
 	for range d.len() {
 		account := s.account(d.string())
 		account.Limit = d.int()
@@ -55,7 +50,7 @@ func Restore(checkpoint []byte, archive Archive) (_ *State, err error) {
 	for range d.len() {
 		d.stream(s)
 	}
-	require(d.left() == 0, "data after the checkpoint")
+	d.transits(s)
 	return s, nil
 }
 
@@ -83,10 +78,7 @@ func putStream(b []byte, st *Stream) []byte {
 	for _, seq := range slices.Sorted(maps.Keys(st.schedules)) {
 		b = putBytes(putBytes(putUints(b, seq), st.schedules[seq].pattern), st.schedules[seq].zone)
 	}
-	b = putLen(b, len(st.origins))
-	for _, name := range st.Origins() {
-		b = putUints(putBytes(b, name), st.Origin(name))
-	}
+	b = putOrigins(b, st)
 	b = putLen(b, len(st.consumers))
 	for _, name := range slices.Sorted(maps.Keys(st.consumers)) {
 		c := st.consumers[name]
@@ -126,15 +118,30 @@ func (d *decoder) stream(s *State) {
 		seq := d.uint()
 		st.schedules[seq] = schedule{d.string(), d.string()}
 	}
-	for range d.len() {
-		st.setOrigin(d.bytes(), d.uint())
-	}
+	st.origins = d.origins()
 	for range d.len() {
 		c := d.consumer()
 		st.consumers[c.name] = c
 		st.addInterest(c)
 	}
 	st.setTimers()
+}
+
+func putOrigins(b []byte, st *Stream) []byte {
+	b = putLen(b, len(st.origins))
+	for _, name := range st.Origins() {
+		b = putUints(putBytes(b, name), st.Origin(name))
+	}
+	return b
+}
+
+func (d *decoder) origins() map[string]*uint64 {
+	origins := map[string]*uint64{}
+	for range d.len() {
+		name := d.string()
+		origins[name] = new(d.uint())
+	}
+	return origins
 }
 
 func putChunk(b []byte, c *chunk) []byte {

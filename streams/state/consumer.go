@@ -67,7 +67,15 @@ func (st *Stream) addInterest(c *consumer) {
 	}
 }
 
+func (st *Stream) indexInterest() {
+	st.interest = matcher[*consumer]{}
+	for _, c := range st.consumers {
+		st.addInterest(c)
+	}
+}
+
 func (st *Stream) putConsumer(c *consumer) Result {
+	st.export.noteConsumer(c.name)
 	old := st.consumers[c.name]
 	if old == nil {
 		c.created = cmp.Or(c.created, st.state.now)
@@ -90,6 +98,7 @@ func (st *Stream) deleteConsumer(name string) Result {
 	if c == nil {
 		return refuse(api.CodeConsumerNotFound)
 	}
+	st.export.noteConsumer(name)
 	delete(st.consumers, name)
 	st.interest.remove(c)
 	st.abandon(c.pending)
@@ -111,6 +120,7 @@ func (st *Stream) applyProgress(name []byte, p *Progress) Result {
 	if c == nil {
 		return refuse(api.CodeConsumerNotFound)
 	}
+	st.export.noteConsumer(c.name)
 	from, forgotten := c.delivered.Stream+1, pendingList{}
 	if p.Reset {
 		c.delivered, c.ackFloor = SeqPair{}, SeqPair{}

@@ -8,5 +8,5 @@
 // clock, goroutine or lock, and it reads sealed files only through an [Archive]. Reads fill a cache, so the
 // caller must serialize all calls, not only those to Apply.
 //
-// Start reading at state.go, then at record.go and chunk.go.
+// Start reading at state.go, then at record.go and chunk.go. Moves between states begin at transit.go.
 package state

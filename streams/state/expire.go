@@ -1,28 +1,6 @@
 package state
 
-import (
-	"slices"
-	"time"
-
-	"shoal/streams/api"
-)
-
-const (
-	maxJumps = 32
-	maxTime  = Never - int64(365*24*time.Hour) // leaves room to give each message its own nanosecond
-)
-
-// jump records that the clock was set forward after the time at.
-type jump struct{ at, by int64 }
-
-// deadline returns the time at which something from the time t reaches the given age.
-func (s *State) deadline(t int64, age time.Duration) int64 {
-	due := later(t, int64(max(age, 0)))
-	for i := len(s.jumps) - 1; i >= 0 && t <= s.jumps[i].at; i-- {
-		due = later(due, s.jumps[i].by)
-	}
-	return due
-}
+import "shoal/streams/api"
 
 // NextDue returns the time at which the state needs an entry, even an empty one, or [Never].
 func (s *State) NextDue() int64 { return s.expiries.next().due }
@@ -30,16 +8,7 @@ func (s *State) NextDue() int64 { return s.expiries.next().due }
 // advance sets the time and removes everything that has expired.
 func (s *State) advance(now, jumped int64) {
 	if jumped > 0 {
-		if s.jumps = append(s.jumps, jump{s.now, jumped}); len(s.jumps) > maxJumps {
-			s.jumps[1].by = later(s.jumps[1].by, s.jumps[0].by) // errs toward late expiry
-			s.jumps = s.jumps[1:]
-		}
-		for _, st := range s.streams {
-			for _, t := range slices.Backward(slices.Clone(st.ttls.heap)) {
-				st.ttls.set(t.key, later(t.due, jumped))
-			}
-			st.setTimers()
-		}
+		s.skip(jumped)
 	}
 	s.now = max(s.now, min(now, maxTime))
 	for t := s.expiries.next(); t.due <= s.now; t = s.expiries.next() {
@@ -53,21 +22,23 @@ func (st *Stream) ageDue() int64 {
 	if st.Config.MaxAge <= 0 || st.ageTime == 0 {
 		return Never
 	}
-	return st.state.deadline(st.ageTime, st.Config.MaxAge)
+	return st.deadline(st.ageTime, st.Config.MaxAge)
 }
 
-// isFrozen reports whether expiry and schedules are off. During a restore, a generated message would take the
+// isPaused reports whether expiry and schedules are off. During a restore, a generated message would take the
 // sequence of a restored one.
-func (st *Stream) isFrozen() bool { return st.Config.Sealed || st.Config.IsRestoring() }
+func (st *Stream) isPaused() bool {
+	return st.Config.Sealed || st.Config.IsRestoring() || st.IsHidden()
+}
 
 func (st *Stream) setTimers() {
 	s := st.state
 	due, firing := min(st.ageDue(), st.ttls.next().due), st.firings.next().due
-	if st.isFrozen() {
+	if st.isPaused() {
 		due, firing = Never, Never
 	}
-	if n := len(st.ids.queue); n > 0 { // publishes expire IDs too, so the timer only frees an idle stream's memory
-		due = min(due, s.deadline(st.ids.queue[n-1].time, st.Config.DuplicateWindow))
+	if n := len(st.ids.queue); n > 0 && !st.IsHidden() { // publishes expire IDs too, so the timer only frees an idle stream's memory
+		due = min(due, st.deadline(st.ids.queue[n-1].time, st.Config.DuplicateWindow))
 	}
 	s.expiries.set(st.ID, due)
 	s.firings.set(st.ID, firing)
@@ -75,7 +46,7 @@ func (st *Stream) setTimers() {
 
 func (st *Stream) expire() {
 	st.expireIDs()
-	if st.isFrozen() {
+	if st.isPaused() {
 		return
 	}
 	now := st.state.now
@@ -91,7 +62,7 @@ func (st *Stream) expire() {
 		st.scan(nil, from, st.last, func(m ref) bool {
 			switch st.ageSeq = m.seq; {
 			case m.meta&flagAgeless != 0:
-			case st.state.deadline(m.time, st.Config.MaxAge) <= now:
+			case st.deadline(m.time, st.Config.MaxAge) <= now:
 				remove(m)
 			default:
 				next = m.time
@@ -134,17 +105,20 @@ func (ids *msgIDs) add(id msgID) {
 	ids.seqs[id.id], ids.queue = id.seq, append(ids.queue, id)
 }
 
+func (ids *msgIDs) dropOldest() {
+	if old := ids.queue[0]; ids.seqs[old.id] == old.seq {
+		delete(ids.seqs, old.id)
+	}
+	ids.queue[0], ids.queue = msgID{}, ids.queue[1:]
+}
+
 func (st *Stream) expireIDs() {
 	ids := &st.ids
 	for len(ids.queue) > 0 {
-		old := ids.queue[0]
-		if st.state.deadline(old.time, st.Config.DuplicateWindow) > st.state.now {
+		if st.deadline(ids.queue[0].time, st.Config.DuplicateWindow) > st.state.now {
 			return
 		}
-		if ids.seqs[old.id] == old.seq {
-			delete(ids.seqs, old.id)
-		}
-		ids.queue[0], ids.queue = msgID{}, ids.queue[1:]
+		ids.dropOldest()
 	}
 	ids.seqs, ids.queue = nil, nil
 }

@@ -50,8 +50,12 @@ func (r *rig) stream() *Stream { return r.streams[1] }
 
 // try applies records after some time has passed, and writes the files of a seal.
 func (r *rig) try(after time.Duration, records []byte) error {
+	return r.tryAt(max(r.now, epoch)+int64(after), 0, records)
+}
+
+func (r *rig) tryAt(now, jumped int64, records []byte) error {
 	entry := append(NewEntry(nil), records...)
-	Stamp(entry, max(r.now, epoch)+int64(after), 0)
+	Stamp(entry, now, jumped)
 	if err := r.Apply(entry, &r.output); err != nil || r.output.Seal == nil {
 		return err
 	}

@@ -192,8 +192,7 @@ func (st *Stream) store(m *message) {
 	// A restore keeps its messages even if it adds the consumers afterwards.
 	restored := m.seq != 0 && config.Mirror == nil
 	if m.time == 0 {
-		s.now++ // distinct times let a start time select one message
-		m.time = s.now
+		m.time = st.nextTime()
 	}
 	if m.seq == 0 {
 		m.seq = st.last + 1

@@ -28,6 +28,9 @@ const (
 	opFire
 	opLimit
 	opSeal
+	opFreeze
+	opImport
+	opSettle
 )
 
 // NewEntry starts an entry in buf. The Append functions add one record each.
@@ -167,3 +170,15 @@ func AppendLimit(b []byte, account string, limit int64) []byte {
 
 // AppendSeal makes a [Seal] at the end of the entry, which also takes the live messages of the files compact.
 func AppendSeal(b []byte, compact []uint64) []byte { return putSeqs(putUints(b, opSeal, 0), compact) }
+
+// AppendFreeze hides an active stream, so that the [Export] for the move can complete.
+func AppendFreeze(b []byte, stream, move uint64) []byte { return putUints(b, opFreeze, stream, move) }
+
+// AppendImport adds a piece that has passed [CheckPiece] to a hidden copy. A repeated piece counts as a duplicate. A
+// piece that is out of order, or belongs to an earlier move, is refused.
+func AppendImport(b, piece []byte) []byte { return putBytes(putUints(b, opImport, 0), piece) }
+
+// AppendSettle makes a hidden stream active if keep is true, and otherwise deletes it. It is refused if t is out of date.
+func AppendSettle(b []byte, t Transit, keep bool) []byte {
+	return putBool(putUints(b, opSettle, t.ID, t.Move, uint64(t.Phase)), keep)
+}

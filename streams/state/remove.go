@@ -20,6 +20,9 @@ func (st *Stream) costOf(m ref) uint64 {
 
 func (st *Stream) remove(m ref, why cause) {
 	s, c := st.state, m.chunk
+	if e := st.export; e.hasSent(m.seq) && m.seq != st.first() { // each piece tells where the stream starts
+		e.removed = append(e.removed, m.seq)
+	}
 	st.msgs--
 	st.addBytes(-st.costOf(m))
 	for _, cursor := range st.cursors.match(st.subjects.all[m.subject].name) {
@@ -127,6 +130,22 @@ func (st *Stream) purge(pattern string, seq, keep uint64) Result {
 	return Result{Count: before - st.msgs}
 }
 
+// discard removes a message and reports whether it existed.
+func (st *Stream) discard(seq uint64, erase bool) bool {
+	m, ok := st.find(seq)
+	if !ok {
+		return false
+	}
+	if f := m.chunk.file; erase && f != nil {
+		f.Erase, st.state.out.Reclaimable = true, true
+	}
+	if e := st.export; erase && e.hasSent(seq) {
+		e.erased = append(e.erased, seq)
+	}
+	st.remove(m, discarded)
+	return true
+}
+
 func (st *Stream) deleteMsg(seq uint64, erase bool) Result {
 	if st.Config.Sealed {
 		return refuse(api.CodeStreamSealed)
@@ -134,13 +153,8 @@ func (st *Stream) deleteMsg(seq uint64, erase bool) Result {
 	if st.Config.DenyDelete {
 		return refuse(api.CodeMsgDeleteFailed, "message delete not permitted")
 	}
-	m, ok := st.find(seq)
 	switch {
-	case ok:
-		if f := m.chunk.file; erase && f != nil {
-			f.Erase, st.state.out.Reclaimable = true, true
-		}
-		st.remove(m, discarded)
+	case st.discard(seq, erase):
 		return Result{Seq: seq}
 	case st.Config.Storage == api.StorageMemory:
 	case seq > st.last:

@@ -153,6 +153,9 @@ func (st *Stream) fire(seq uint64, due, next int64) Result {
 	if st.state.out.Generated >= maxGenerated {
 		return refuse(api.CodeTooManyRequests) // the schedule stays due
 	}
+	if e := st.export; e.hasSent(seq) {
+		e.fired = append(e.fired, seq)
+	}
 	sched := st.content(seq)
 	content := sched
 	if last := st.subjects.get(api.Header(sched.Header, api.HeaderScheduleSource)).last; last != 0 {

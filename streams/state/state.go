@@ -17,8 +17,7 @@ type Archive interface {
 
 // State holds the streams of one replica.
 type State struct {
-	now        int64 // Unix nanoseconds; never goes back
-	jumps      []jump
+	clock
 	lastStream uint64
 	lastFile   uint64
 	streams    map[uint64]*Stream
@@ -28,7 +27,8 @@ type State struct {
 
 	// The remaining fields are derived or local. They are not in a checkpoint.
 	archive        Archive
-	chunkRows      int // lowered by tests
+	hidden         map[uint64]*Stream // see Transit
+	chunkRows      int                // lowered by tests
 	cache          tableCache
 	expiries       timers // by stream ID
 	firings        timers // by stream ID
@@ -63,7 +63,7 @@ type Result struct {
 // Output is the outcome of an entry. It can be reused.
 type Output struct {
 	Results     []Result  // one for each record
-	Changed     []*Stream // streams that were created, updated or deleted
+	Changed     []*Stream // streams that were created, updated, deleted, hidden or activated
 	Accounts    []string  // accounts whose usage may have changed
 	Woken       []Waker
 	Republished []Republished
@@ -96,7 +96,7 @@ func emptied[T any](s []T) []T {
 func New(archive Archive) *State {
 	s := &State{archive: archive, streams: map[uint64]*Stream{}, files: map[uint64]*File{}, accounts: map[string]*Usage{}}
 	s.chunkRows, s.cache.limit = maxChunkRows, maxCachedRows
-	s.total = s.account("")
+	s.total, s.hidden = s.account(""), map[uint64]*Stream{}
 	return s
 }
 
@@ -125,7 +125,7 @@ func (s *State) Usage(account string) Usage {
 	return Usage{Limit: -1}
 }
 
-// Streams returns all streams in the order of their creation.
+// Streams returns all streams, also the hidden ones, in the order of their creation.
 func (s *State) Streams() []*Stream {
 	var all []*Stream
 	for _, id := range slices.Sorted(maps.Keys(s.streams)) {
@@ -149,12 +149,14 @@ func (s *State) Apply(entry []byte, out *Output) (err error) {
 	var st *Stream
 	for d := (decoder{entry, EntryHeaderSize}); d.left() > 0; {
 		op, id := d.uint(), d.uint()
-		if st == nil || st.ID != id || st.deleted {
-			if st = s.streams[id]; st != nil {
+		if st == nil || st.ID != id || st.IsHidden() {
+			if st = s.streams[id]; st != nil && st.IsHidden() {
+				st = nil
+			} else if st != nil {
 				st.touch()
 			}
 		}
-		out.Results = append(out.Results, s.applyRecord(op, st, &d))
+		out.Results = append(out.Results, s.applyRecord(op, id, st, &d))
 	}
 
 	for _, st := range s.touched {
@@ -174,8 +176,8 @@ func (s *State) Apply(entry []byte, out *Output) (err error) {
 	return nil
 }
 
-// applyRecord decodes the arguments of a record and applies it. st is nil if the stream does not exist.
-func (s *State) applyRecord(op uint64, st *Stream, d *decoder) Result {
+// applyRecord decodes the arguments of a record and applies it. st is nil if the stream is missing or hidden.
+func (s *State) applyRecord(op, id uint64, st *Stream, d *decoder) Result {
 	switch op {
 	case opNothing:
 		return Result{}
@@ -257,8 +259,19 @@ func (s *State) applyRecord(op uint64, st *Stream, d *decoder) Result {
 		require(!s.inMemory(), "seal without an archive")
 		s.sealing, s.compact = true, d.seqs(s.compact)
 		return Result{}
+	case opFreeze:
+		if move := d.uint(); st != nil {
+			return st.freeze(move)
+		}
+	case opImport:
+		return s.importPiece(parsePiece(d.bytes()))
+	case opSettle:
+		return s.settle(id, d.uint(), d.phase(), d.bool())
 	default:
 		malformed("unknown operation")
+	}
+	if s.hidden[id] != nil {
+		return refuse(api.CodeUnavailable)
 	}
 	return refuse(api.CodeStreamNotFound)
 }

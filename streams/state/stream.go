@@ -36,10 +36,14 @@ type Stream struct {
 	firings   timers              // by sequence
 	schedules map[uint64]schedule // by sequence
 
+	transit transit
+	clock   *clock // nil if that of the state applies
+
 	state    *State
 	usage    [2]*Usage          // of the account and in total
 	interest matcher[*consumer] // filled only with interest retention
 	cursors  matcher[*Cursor]
+	export   *Export
 	touched  bool
 	deleted  bool
 }
@@ -89,8 +93,12 @@ func (st *Stream) addBytes(n uint64) {
 	st.usage[1].Bytes += n
 }
 
-// create does not check the name: names are unique across replicas, so that is up to the proposer.
+// create does not check the name: names are unique across replicas, so that is up to the proposer. It only
+// refuses to put an empty stream in the place of one that a move hides.
 func (s *State) create(account, config string, created int64) Result {
+	if len(s.hidden) > 0 && (identity{account, parseConfig[api.StreamConfig](config).Name, created}).in(s.hidden) != nil {
+		return refuse(api.CodeUnavailable)
+	}
 	s.lastStream++
 	st := s.addStream(s.lastStream, account, config, cmp.Or(created, s.now))
 	if first := st.Config.FirstSeq; first > 0 {
@@ -110,10 +118,7 @@ func (st *Stream) update(config string) Result {
 		st.indexHistory()
 	}
 	if st.Config.Retention != old.Retention {
-		st.interest = matcher[*consumer]{}
-		for _, c := range st.consumers {
-			st.addInterest(c)
-		}
+		st.indexInterest()
 		st.dropUnwanted(nil, 0, st.last)
 	}
 	st.trim()
@@ -131,6 +136,7 @@ func (st *Stream) delete() Result {
 		u.Reserved -= st.reserved()
 	}
 	delete(st.state.streams, st.ID)
+	delete(st.state.hidden, st.ID)
 	st.state.out.Changed = append(st.state.out.Changed, st)
 	return Result{}
 }

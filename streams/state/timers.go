@@ -33,6 +33,14 @@ func (t *timers) next() timer {
 	return t.heap[0]
 }
 
+// due returns the time of a timer, or Never.
+func (t *timers) due(key uint64) int64 {
+	if i, ok := t.slots[key]; ok {
+		return t.heap[i].due
+	}
+	return Never
+}
+
 func (t *timers) set(key uint64, due int64) {
 	if due == Never {
 		t.remove(key)
