@@ -155,12 +155,23 @@ func (e *encoder) flush(w io.Writer) (err error) {
 		if e.cut < len(e.buf) {
 			e.parts = append(e.parts, e.buf[e.cut:])
 		}
-		_, err = e.parts.WriteTo(w)
+		_, err = WriteBuffers(w, &e.parts)
 	}
 	if *e = (encoder{buf: e.buf[:0]}); cap(e.buf) > 8*maxCopied {
 		e.buf = nil
 	}
 	return err
+}
+
+// WriteBuffers is b.WriteTo(w), unless w has a method WriteBuffers. With that method, a wrapper of a socket keeps
+// the single system call that package net grants only to its own types.
+func WriteBuffers(w io.Writer, b *net.Buffers) (int64, error) {
+	if w, ok := w.(interface {
+		WriteBuffers(*net.Buffers) (int64, error)
+	}); ok {
+		return w.WriteBuffers(b)
+	}
+	return b.WriteTo(w)
 }
 
 // decoder reads frames. After an error it returns zero values.
