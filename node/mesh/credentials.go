@@ -59,9 +59,7 @@ func (l *login) credentials(o *wire.ConnectOptions, info *wire.ServerInfo) error
 		o.ShoalNonce, o.ShoalProof = nonce, hex.EncodeToString(dialer)
 		l.expected = listener
 		return nil
-	case l.word != "" && password != "":
-		return l.distrust(info, "offers no proof that it knows the password; its --cluster needs it in clear")
-	case a.configured, foreign, l.word != "":
+	case a.configured, foreign, l.word != "" && password == "":
 		o.User, o.Pass = user, password
 		return nil
 	case isShoal(info):

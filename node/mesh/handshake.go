@@ -250,7 +250,7 @@ func (r *route) finishHandshake() error {
 			return err
 		}
 	}
-	r.SendLine(pingLine)
+	r.SendPing()
 	return nil
 }
 

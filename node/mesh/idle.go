@@ -38,7 +38,7 @@ func (q *idlePinger) pingNext(m *Mesh, now time.Time) {
 	}
 	if idlest != nil {
 		idlest.lastIdlePing = now
-		idlest.SendLine(pingLine)
+		idlest.SendPing()
 	}
 }
 

@@ -82,7 +82,7 @@ func (r *route) probe(within time.Duration) {
 	switch {
 	case p.until.IsZero() || pongs != p.pongs:
 		p.sent, p.until, p.pongs = now, until, pongs
-		r.SendLine(pingLine)
+		r.SendPing()
 	case until.Before(p.until):
 		p.until = until
 	default:

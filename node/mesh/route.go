@@ -299,4 +299,4 @@ func (r *route) checkPing(now time.Time) time.Time {
 	return now.Add(opts.Cluster.PingInterval)
 }
 
-var pingLine, pongLine = []byte("PING\r\n"), []byte("PONG\r\n")
+var pongLine = []byte("PONG\r\n")

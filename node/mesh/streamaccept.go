@@ -67,7 +67,8 @@ func (r *route) acceptStream(b []byte) error {
 func (r *route) admitStream(word, args string, handle func(net.Conn, string)) (func(*stream), error) {
 	var o wire.ConnectOptions
 	version, body, _ := strings.Cut(args, " ")
-	if version != streamVersion || o.Merge([]byte(body)) != nil || o.Name == "" || o.Name == r.mesh.id || o.Pass != "" {
+	needless := func() bool { return o.Pass != "" && !r.mesh.options().Cluster.isHashed() } // a proof was possible
+	if version != streamVersion || o.Merge([]byte(body)) != nil || o.Name == "" || o.Name == r.mesh.id || needless() {
 		return nil, refusedLogin(fmt.Errorf("the first line of the %s stream is invalid", word), 0)
 	}
 	r.proof.word = word

@@ -19,12 +19,15 @@ import (
 // maxHandshakeBytes limits what the dialer of a stream reads during the handshake.
 const maxHandshakeBytes = 256 << 10
 
+// ErrRefused is wrapped by the error of [Mesh.Dial] if the server answers with an error.
+var ErrRefused = errors.New("it refused the stream")
+
 // Dial opens a stream to the handler that a server has registered for word; see [Mesh.Handle]. There must be a route
 // to the server. ctx bounds only the handshake, which takes at most 5 s.
 //
 // The stream has the TLS and the certificate rules of a route. Both sides prove that they know the cluster password,
-// so they need it in clear. If the server is a nats-server or an older shoal node, the error wraps
-// [errors.ErrUnsupported].
+// except that a server with only its hash gets the password itself, from the side that dialed the route. If the
+// server is a nats-server or an older shoal node, the error wraps [errors.ErrUnsupported].
 //
 // The caller closes the stream. So does [Mesh.Close], and a reload that changes the password or unpins the peer.
 func (m *Mesh) Dial(ctx context.Context, serverID, word string) (net.Conn, error) {
@@ -108,7 +111,7 @@ func (l *login) exchange(out io.Writer, in *bufio.Reader, info *wire.ServerInfo)
 	}
 	switch proof, ok := strings.CutPrefix(line, "+OK "); {
 	case !ok:
-		return fmt.Errorf("it refused the stream: %.200q", strings.TrimSpace(line))
+		return fmt.Errorf("%w: %.200q", ErrRefused, strings.TrimSpace(line))
 	case l.expected != nil && !equalMAC(strings.TrimSpace(proof), l.expected):
 		return errors.New("it has not proved that it knows the cluster password")
 	}

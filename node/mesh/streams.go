@@ -151,6 +151,13 @@ func (s *stream) Write(b []byte) (int, error) {
 	return s.Conn.Write(b)
 }
 
+// WriteBuffers writes several buffers, in one system call if the connection can.
+func (s *stream) WriteBuffers(b *net.Buffers) (int64, error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	return b.WriteTo(s.Conn)
+}
+
 func (s *stream) Close() error {
 	if s.onClose != nil {
 		s.onClose()

@@ -68,7 +68,7 @@ func (g *members) checkAlive(id string, since time.Time) bool {
 		if time.Unix(0, r.State().LastInput).After(since) {
 			return true
 		}
-		r.SendLine(pingLine)
+		r.SendPing()
 	}
 	return false
 }

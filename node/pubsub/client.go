@@ -64,7 +64,7 @@ func (c *Client) handle(p *publisher, op *wire.Op) error {
 	case wire.Unsub:
 		c.unsubscribe(p, op)
 	case wire.Pong:
-		c.liveness.pong(time.Now())
+		c.liveness.Pong(time.Now())
 	case wire.Connect:
 		c.count(p) // the traffic so far belongs to the old account
 		return c.handler.Handle(op)
@@ -94,7 +94,7 @@ func (c *Client) Connect(o *wire.ConnectOptions) {
 		p.batch.unsubscribed = true
 	} else {
 		c.connected, c.yield = true, true
-		c.liveness.estimateRTT(time.Since(c.Start))
+		c.liveness.EstimateRTT(time.Since(c.Start))
 		for _, s := range c.subs.all() {
 			s.invalidate() // messages for it may be rendered differently now
 		}

@@ -133,6 +133,24 @@ func (l *Local) Subscribe(o LocalSubscription) (sid string, err error) {
 	return s.sid, nil
 }
 
+// Withdraw makes a subscription private: peers stop sending to it. It still gets the messages that are under way,
+// and those of local clients.
+func (l *Local) Withdraw(sid string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, b := l.session.subs.get([]byte(sid)), l.session.broker
+	if s == nil || l.closed || s.private {
+		return
+	}
+	b.BlockReload()
+	for _, s := range append([]*subscription{s}, s.copyExtras().shadows...) {
+		s.private = true
+		b.interest.Add(s.account.Load().topic(s.subject, s.queue), -1)
+	}
+	b.UnblockReload()
+	b.interest.Announce()
+}
+
 // Unsubscribe ends a subscription. When it returns, a sink has taken the subscription's last message. Messages
 // that still wait for a handler are dropped.
 func (l *Local) Unsubscribe(sid string) {

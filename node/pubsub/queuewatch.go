@@ -86,7 +86,7 @@ func (w *queueWatch) check(now time.Time) time.Time {
 		}
 	case sent && now.UnixNano()-last >= int64(watchInterval):
 		w.pingedAt = now
-		r.SendLine(pingLine)
+		r.SendPing()
 	}
 	if sent || !w.pingedAt.IsZero() {
 		return now.Add(watchInterval)
@@ -101,7 +101,7 @@ func (w *queueWatch) check(now time.Time) time.Time {
 
 // timeout returns how long the peer may take to answer.
 func (w *queueWatch) timeout() time.Duration {
-	rtt := w.r.liveness.roundTrip()
+	rtt := w.r.liveness.RTT()
 	if rtt == 0 {
 		return defaultWatchTimeout
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"shoal/node/pubsub/pings"
 	"shoal/wire/wiretest"
 )
 
@@ -14,7 +15,7 @@ func TestHangingPeerIsAvoided(t *testing.T) {
 	p, r := dialRoute(t, b)
 	p.Send("RS+ $G work crew 1\r\n")
 	p.Sync()
-	r.liveness.estimateRTT(time.Millisecond)
+	r.liveness.EstimateRTT(time.Millisecond)
 	c, _ := dial(t, b, wiretest.ConnectQuiet+"SUB work crew 1\r\n")
 	c.Sync()
 	p.Want("RS+ $G work crew 1\r\n")
@@ -67,7 +68,7 @@ func TestQueueWatch(t *testing.T) {
 		{"unknown", 0, 999 * time.Millisecond, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r.liveness.rtt = tt.rtt
+			r.liveness = pings.Restore(0, time.Time{}, false, tt.rtt)
 			w.seen, w.pingedAt = r.lastActive.Load(), time.Time{}
 			r.penalties.set(PenaltySilent, false)
 			now := time.Unix(0, w.seen).Add(watchInterval)

@@ -24,7 +24,7 @@ func (p *publisher) addRequestInfo(request *wire.Op) {
 	if c == nil || c.broker.options().NoHeaders {
 		return
 	}
-	info := requestInfo{Account: c.account.Load().name, RTT: c.liveness.roundTrip()}
+	info := requestInfo{Account: c.account.Load().name, RTT: c.liveness.RTT()}
 	if name := p.cache.account.name; name != info.Account {
 		info.Through = name
 	}

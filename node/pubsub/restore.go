@@ -10,6 +10,7 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/pubsub/interest"
+	"shoal/node/pubsub/pings"
 	"shoal/node/transport"
 )
 
@@ -111,7 +112,7 @@ func (c *Session) restore(b *Broker, nc net.Conn, h Handler, s *SessionState, a 
 	c.lastActive.Store(s.LastActive)
 	c.inMsgs.Store(s.InMsgs)
 	c.inBytes.Store(s.InBytes)
-	c.liveness = liveness{out: s.PingsOut, sent: s.LastPing, awaitsPong: s.AwaitsPong, rtt: s.RTT}
+	c.liveness = pings.Restore(s.PingsOut, s.LastPing, s.AwaitsPong, s.RTT)
 	return nil
 }
 

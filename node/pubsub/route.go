@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"shoal/node/auth"
+	"shoal/node/pubsub/pings"
 	"shoal/wire"
 )
 
@@ -35,10 +36,12 @@ type Route struct {
 	joined atomic.Bool // the peer gets this broker's interest
 	queued atomic.Bool // a message for a queue group was sent, see queueWatch
 	watch  queueWatch
+	pings  pings.Counter
 
 	// These belong to the reader.
-	trusted     bool
-	lastAccount *account // caches the account of the last operation
+	trusted      bool
+	unsubscribed bool     // the peer has ended some interest since its last PING
+	lastAccount  *account // caches the account of the last operation
 }
 
 // Open sets up a zero Route on nc. [Session.Serve] must follow.
@@ -93,8 +96,8 @@ func (r *Route) CheckPing(now time.Time, interval time.Duration, maxOut int) {
 
 // Ping sends a ping unless one is unanswered. It does not count towards the limit of CheckPing.
 func (r *Route) Ping(now time.Time) {
-	if r.liveness.startPing(now) {
-		r.SendLine(pingLine)
+	if r.liveness.StartPing(now) {
+		r.SendPing()
 	}
 }
 
@@ -113,6 +116,10 @@ func (r *Route) configureParser(p *wire.Parser) {
 // handle executes one operation.
 func (r *Route) handle(p *publisher, op *wire.Op) error {
 	p.sawActivity = true
+	if op.Verb == wire.Pong {
+		r.Flush() // a round trip ends after the earlier messages are delivered
+		r.pings.Pong()
+	}
 	if !r.trusted {
 		return r.handler.Handle(op)
 	}
@@ -132,8 +139,12 @@ func (r *Route) handle(p *publisher, op *wire.Op) error {
 		r.addInterest(op)
 	case wire.RUnsub, wire.LUnsub:
 		r.removeInterest(op)
+		r.unsubscribed = true
+	case wire.Ping: // as for a client, the PONG follows all messages for the interest that has ended
+		p.batch.unsubscribed, r.unsubscribed = p.batch.unsubscribed || r.unsubscribed, false
+		return r.handler.Handle(op)
 	case wire.Pong:
-		r.liveness.pong(time.Now())
+		r.liveness.Pong(time.Now())
 		return r.handler.Handle(op)
 	default:
 		return r.handler.Handle(op)

@@ -9,6 +9,7 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/pubsub/counters"
+	"shoal/node/pubsub/pings"
 	"shoal/node/transport"
 	"shoal/wire"
 )
@@ -52,7 +53,7 @@ type Session struct {
 
 	reader
 	detaching       atomic.Pointer[detachRequest]
-	liveness        liveness
+	liveness        pings.Liveness
 	lastActive      atomic.Int64 // when the last operation came, in Unix nanoseconds
 	inMsgs, inBytes atomic.Uint64
 	stats           atomic.Pointer[counters.Reader] // nil before the first message

@@ -44,7 +44,7 @@ func (c *Session) State() SessionState {
 		Penalties:        Penalty(c.penalties.reasons.Load()),
 		NumSubscriptions: c.subs.len(),
 	}
-	c.liveness.describe(&s)
+	s.PingsOut, s.LastPing, s.AwaitsPong, s.RTT = c.liveness.State()
 	return s
 }
 
