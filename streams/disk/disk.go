@@ -26,7 +26,7 @@ type FS interface {
 	// Open opens a file for reading.
 	Open(name string) (File, error)
 	// OpenDirect opens a file for reading and writing, and bypasses the page cache where it can.
-	// Offsets and lengths must be multiples of PageSize, and buffers must come from Pages.
+	// Offsets and lengths must be multiples of PageSize, and buffers must come from Pages or a Buffer.
 	OpenDirect(name string) (File, error)
 	// Rename renames a file atomically. It replaces a file of the new name.
 	Rename(from, to string) error
@@ -63,14 +63,14 @@ func IsFull(err error) bool {
 func Pages(n int) []byte {
 	size := n * PageSize
 	b := make([]byte, size)
-	if padding(b) != 0 {
+	if padding(b, PageSize) != 0 {
 		b = make([]byte, size+PageSize)
-		b = b[padding(b):]
+		b = b[padding(b, PageSize):]
 	}
 	return b[:size:size]
 }
 
-// padding returns the distance from the start of b to a page boundary.
-func padding(b []byte) uintptr {
-	return -uintptr(unsafe.Pointer(unsafe.SliceData(b))) % PageSize
+// padding returns the distance from the start of b to the next multiple of unit.
+func padding(b []byte, unit uintptr) uintptr {
+	return -uintptr(unsafe.Pointer(unsafe.SliceData(b))) % unit
 }

@@ -25,3 +25,15 @@ func (f file) Pace(offset, n int64) error {
 	}
 	return err
 }
+
+// mapHuge returns size bytes, in huge pages if possible. They are outside the heap, which would keep the advice
+// for later objects.
+func mapHuge(size int) (pages []byte, unmap func()) {
+	all, err := unix.Mmap(-1, 0, size+hugePageSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		return Pages(size / PageSize), nil
+	}
+	pages = all[padding(all, hugePageSize):][:size]
+	unix.Madvise(pages, unix.MADV_HUGEPAGE) // If this fails, the pages have the normal size.
+	return pages, func() { unix.Munmap(all) }
+}

@@ -47,7 +47,7 @@ type Journal struct {
 	preparer sync.WaitGroup
 
 	// These belong to the caller that has set writing.
-	buf       []byte
+	buf       disk.Buffer
 	nextWrite uint64
 
 	// resizing guards the head file and is held for each change of the order of segments. It is taken before mu.
@@ -165,12 +165,9 @@ func (j *Journal) write(records []Record, pages int) error {
 		for i, left := 0, pages; left > 0; i, page = i+1, 1 {
 			s := segments[i]
 			n := min(left, s.pages-page)
-			if len(j.buf) < n*pageSize {
-				j.buf = disk.Pages(min(2*n, s.pages))
-			}
 			h.write = j.nextWrite
 			j.nextWrite++
-			if err := s.writePages(j.buf[:n*pageSize], page, h, &e); err != nil {
+			if err := s.writePages(j.buf.Pages(n), page, h, &e); err != nil {
 				return err
 			}
 			s.last, h, left = h.write, header{previous: h.write}, left-n
@@ -422,6 +419,7 @@ func (j *Journal) Close() error {
 	for j.writing > 0 {
 		j.written.Wait()
 	}
+	j.buf.Free()
 	j.lockResizing()
 	defer j.resizing.Unlock()
 	return j.unlocked(func() (err error) {

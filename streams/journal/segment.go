@@ -74,7 +74,10 @@ func createFile(fs disk.FS, name string, fill func(disk.File) error) (err error)
 func createSegment(fs disk.FS, l label) (*segment, error) {
 	err := createFile(fs, fileName(l.number), func(f disk.File) error {
 		const step = 128 // Short writes let the syncs of the log pass between them.
-		buf := disk.Pages(min(step, l.pages))
+		var memory disk.Buffer
+		defer memory.Free()
+		buf := memory.Pages(min(step, l.pages))
+		clear(buf)
 		for at := 0; at < l.pages; at += step {
 			n := min(step, l.pages-at)
 			clear(pageOf(buf, 0))
