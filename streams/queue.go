@@ -36,6 +36,7 @@ type draft struct {
 	waiters []waiter // one for each record
 	replies []byte
 	effect  bool // some record needs a write
+	shared  bool // the log keeps the buffer of entry, so it must not be reused
 }
 
 // waiter says who gets the result of a record.
@@ -64,6 +65,16 @@ func (d *draft) add(w waiter, reply []byte) {
 	w.end, w.replyEnd = uint32(len(d.entry)), uint32(len(d.replies))
 	d.waiters = append(d.waiters, w)
 	d.effect = d.effect || w.class != noEffect
+}
+
+// finish returns the entry for the log, which keeps it. A large buffer that is nearly full is handed over, because
+// the disk would be idle during a copy. Other entries are copied, so that the log keeps little unused capacity.
+func (d *draft) finish() []byte {
+	if n := len(d.entry); n >= maxDraftSize/2 && cap(d.entry)-n <= n/4 {
+		d.shared = true
+		return slices.Clip(d.entry)
+	}
+	return slices.Clone(d.entry)
 }
 
 // refuse replaces the records below the class least with errors, and adds the deferrable ones to deferred.
@@ -111,15 +122,25 @@ type queue struct {
 func newQueue(limit int) *queue {
 	q := &queue{limit: limit, ready: make(chan struct{}, 1), lazy: time.NewTimer(time.Hour)}
 	q.lazy.Stop()
-	q.pool.New = func() any { return &draft{entry: state.NewEntry(nil)} }
+	q.pool.New = func() any { return new(draft) }
 	return q
 }
 
-func (q *queue) newDraft() *draft { return q.pool.Get().(*draft) }
+func (q *queue) newDraft() *draft {
+	d := q.pool.Get().(*draft)
+	if d.shared { // The next entry is probably large too. Its last record exceeds the limit.
+		d.entry, d.shared = make([]byte, 0, maxDraftSize+maxDraftSize/32), false
+	}
+	d.entry = state.NewEntry(d.entry)
+	return d
+}
 
 func (q *queue) recycle(d *draft) {
 	clear(d.waiters)
-	*d = draft{entry: state.NewEntry(d.entry), waiters: d.waiters[:0], replies: d.replies[:0]}
+	if d.shared {
+		d.entry = nil
+	}
+	*d = draft{entry: d.entry, shared: d.shared, waiters: d.waiters[:0], replies: d.replies[:0]}
 	q.pool.Put(d)
 }
 

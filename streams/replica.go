@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"slices"
@@ -247,8 +246,7 @@ func (r *Replica) round() error {
 		if d.effect {
 			state.Stamp(d.entry, r.clock.now, r.clock.jumped)
 			r.clock.jumped, r.lastEntry = 0, r.clock.at
-			// The state keeps the entry, so it gets a copy without spare capacity, and the buffer is reused.
-			entries, records = append(entries, bytes.Clone(d.entry)), records+len(d.waiters)
+			entries, records = append(entries, d.finish()), records+len(d.waiters)
 		}
 	}
 	r.launch()
