@@ -160,8 +160,12 @@ func (b *bench) memoryOnce(ctx context.Context, l launch, s scenario, res *rowRe
 // order returns the order of the servers in a round. It alternates, so that a drift in machine speed favours
 // none. The two builds of shoal run next to each other, and take turns to follow nats-server.
 func order(round, servers int) []int {
-	if servers == 2 {
+	switch servers {
+	case 1:
+		return []int{iShoal}
+	case 2:
 		return [][]int{{iNats, iShoal}, {iShoal, iNats}}[round%2]
 	}
-	return [][]int{{iNats, iShoal, iBefore}, {iNats, iBefore, iShoal}}[round%2]
+	// Only rows for streams have a fourth server.
+	return [][]int{{iNats, iShoal, iBefore, 3}, {iNats, iBefore, iShoal, 3}}[round%2][:servers]
 }
