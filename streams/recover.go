@@ -212,6 +212,9 @@ func (s *store) tidy(names []string) error {
 // the origins end with a leadership, and the consumers stay.
 func (r *Replica) forgetVolatile() {
 	for _, st := range r.machine.state.Streams() {
+		if st.IsHidden() {
+			continue
+		}
 		s := r.streams[st.ID]
 		if r.member == nil {
 			for _, c := range st.Consumers() {

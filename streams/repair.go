@@ -56,6 +56,7 @@ func (m *member) unload(reason error) {
 	m.resign()
 	m.snapshot.Store(nil)
 	m.archive.Store(nil)
+	m.transits.Store(nil)
 	for _, s := range m.streams {
 		m.removeHandle(s)
 	}

@@ -34,7 +34,8 @@ type Replica struct {
 	store    *store  // nil for the local memory group, which commits at once
 	member   *member // nil for the local groups
 
-	archive   atomic.Pointer[archive]   // nil while the state is not loaded
+	archive   atomic.Pointer[archive] // nil while the state is not loaded
+	transits  atomic.Pointer[[]Transit]
 	busySince atomic.Pointer[time.Time] // start of the work in progress
 	crowded   atomic.Bool               // another replica has written much to the journal
 	lifetime  context.Context
@@ -268,16 +269,11 @@ func (r *Replica) apply(index uint64, entry []byte) error {
 	if err := r.machine.apply(index, entry, out); err != nil {
 		return err
 	}
+	republished := r.republished() // first, because a freeze in the same entry removes the handle
 	r.register(out.Changed, out.Accounts)
 	if len(r.inflight) > 0 {
-		if republish := r.engine.opts.OnRepublish; republish != nil && len(out.Republished) > 0 {
-			list := make([]Republished, 0, len(out.Republished))
-			for _, m := range out.Republished {
-				if s := r.streams[m.Stream.ID]; s != nil {
-					list = append(list, Republished{s, m.Msg, m.Prev})
-				}
-			}
-			republish(list)
+		if len(republished) > 0 {
+			r.engine.opts.OnRepublish(republished)
 		}
 		r.report(out.Results, nil)
 	}
@@ -288,15 +284,30 @@ func (r *Replica) apply(index uint64, entry []byte) error {
 	return nil
 }
 
+// republished returns the messages of the applied entry that this replica has to republish.
+func (r *Replica) republished() []Republished {
+	if len(r.inflight) == 0 || r.engine.opts.OnRepublish == nil {
+		return nil
+	}
+	list := make([]Republished, 0, len(r.out.Republished))
+	for _, m := range r.out.Republished {
+		if s := r.streams[m.Stream.ID]; s != nil {
+			list = append(list, Republished{s, m.Msg, m.Prev})
+		}
+	}
+	return list
+}
+
 // register brings the handles and the registry up to date.
 func (r *Replica) register(changed []*state.Stream, accounts []string) {
 	r.registry.copyUsage(r.storage, r.machine.state, accounts)
+	r.copyTransits()
 	for _, st := range changed {
 		s := r.streams[st.ID]
 		switch {
-		case st.IsDeleted() && s == nil:
+		case st.IsHidden() && s == nil:
 			continue
-		case st.IsDeleted():
+		case st.IsHidden():
 			r.removeHandle(s)
 		case s == nil:
 			s = r.addHandle(st)
@@ -323,7 +334,9 @@ func (r *Replica) removeHandle(s *Stream) {
 // renewHandles gives each stream a handle of the current epoch.
 func (r *Replica) renewHandles() {
 	for _, st := range r.machine.state.Streams() {
-		r.addHandle(st)
+		if !st.IsHidden() {
+			r.addHandle(st)
+		}
 	}
 }
 

@@ -46,6 +46,7 @@ type Piece struct {
 
 	head  []byte // all items except the messages
 	notes []messageNote
+	size  int // estimate for the encoded messages
 }
 
 // messageNote is what a stream knows about a message beyond a Msg.
@@ -164,17 +165,17 @@ func (e *Export) putConsumers(b []byte, size int) []byte {
 func (e *Export) readMessages(p *Piece, room int) bool {
 	st := e.stream
 	p.Batch.reset()
-	if p.notes = p.notes[:0]; room <= 0 {
+	if p.notes, p.size = p.notes[:0], 0; room <= 0 {
 		return false
 	}
 	st.scan(nil, e.lastMsg+1, e.upTo, func(m ref) bool {
 		_, scheduled := st.schedules[m.seq]
 		p.Batch.add(st, m)
 		p.notes = append(p.notes, messageNote{m.meta % (1 << flagBits), scheduled, st.ttls.due(m.seq), st.firings.due(m.seq)})
-		e.lastMsg, room = m.seq, room-int(m.size)-len(st.subjects.all[m.subject].name)-maxRowSize
-		return room > 0
+		e.lastMsg, p.size = m.seq, p.size+int(m.size)+len(st.subjects.all[m.subject].name)+maxRowSize
+		return p.size < room
 	})
-	return room > 0
+	return p.size < room
 }
 
 // putSummary ends the items with the start of the stream and, for a complete copy, all remaining fields.
@@ -197,7 +198,7 @@ func (e *Export) putSummary(b []byte, complete bool) []byte {
 
 // Append appends the encoded piece to b. It does not use the state.
 func (p *Piece) Append(b []byte) []byte {
-	b = append(b, p.head...)
+	b = append(slices.Grow(b, len(p.head)+p.size), p.head...)
 	var prev Msg
 	for i, m := range p.Batch.Msgs {
 		n := p.notes[i]

@@ -48,9 +48,6 @@ type Stream struct {
 	deleted  bool
 }
 
-// IsDeleted reports whether the stream was deleted. A deleted stream reads as empty.
-func (st *Stream) IsDeleted() bool { return st.deleted }
-
 // touch makes Apply refresh the stream's timers at the end of the entry.
 func (st *Stream) touch() {
 	if !st.touched {

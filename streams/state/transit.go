@@ -36,11 +36,15 @@ type transit struct {
 
 func (t transit) isCopy() bool { return t.phase >= Incoming }
 
-// IsHidden reports whether the stream is deleted, frozen, or a copy that is not active yet.
+// IsHidden reports whether the stream is deleted, frozen, or a copy that is not active yet. A deleted stream
+// reads as empty.
 func (st *Stream) IsHidden() bool { return st.deleted || st.transit.phase != Active }
 
 // Transits returns the hidden streams in the order of their creation.
 func (s *State) Transits() (all []Transit) {
+	if len(s.hidden) == 0 {
+		return nil
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.hidden)) {
 		st := s.hidden[id]
 		all = append(all, Transit{id, st.Account, st.Config.Name, st.Created, st.transit.move, st.transit.phase})
