@@ -396,7 +396,7 @@ func TestPodKeepsStreams(t *testing.T) {
 	_, c := o.pod()
 	const dir = "/data"
 	claims := o.set.Spec.VolumeClaimTemplates
-	if len(claims) != 1 || !slices.Contains(c.VolumeMounts, core.VolumeMount{Name: claims[0].Name, MountPath: dir}) ||
+	if len(claims) != 1 || !slices.ContainsFunc(c.VolumeMounts, func(m core.VolumeMount) bool { return m.Name == claims[0].Name && m.MountPath == dir }) ||
 		!bytes.Contains(read(t, "docker", "Dockerfile"), []byte("STATE_DIRECTORY="+dir+"\n")) {
 		t.Errorf("the store directory of the image is not on a persistent volume: %v", c.VolumeMounts)
 	}
