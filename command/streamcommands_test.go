@@ -38,6 +38,8 @@ func TestStreamCommands(t *testing.T) {
 		{"stream pub c x", "shoal: no stream stores c"},
 		{"stream list", `\nA +4 +\d+ B +0 +\w+ ago +a\.\*, b\n`},
 		{"stream edit A", "shoal: no change"},
+		{"stream edit A --replicas 6", "shoal: .*--replicas"},
+		{"stream step-down A", "shoal: stream A has only one replica"},
 		{"stream edit A --max_msgs none --max_bytes 1MB", "changed"},
 		{"stream info A", `stores +a\.\*, b\n.*max_age +7d\nmax_bytes +1.0 MiB\nduplicate_window +2m\n.*last message +#4`},
 		{"stream edit A --max_age 110s", "changed"},

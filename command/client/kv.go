@@ -56,6 +56,7 @@ func kvAdd() action {
 		func(c *config) { c.History = uint8(history) })
 	set.duration("ttl", "delete values after `TIME`", func(c *config, d time.Duration) { c.TTL = d })
 	set.size("max_bytes", "refuse to grow beyond `SIZE`", func(c *config, n int64) { c.MaxBytes = n })
+	replicaSettings(set, func(c *config) (*int, **jetstream.Placement) { return &c.Replicas, &c.Placement })
 	storageSetting(set, func(c *config, t jetstream.StorageType) { c.Storage = t })
 	return action{
 		name: "add", args: "BUCKET", usage: "create a bucket", flags: set.flags,

@@ -61,6 +61,7 @@ func objectAdd() action {
 	set := new(settings[config])
 	set.duration("ttl", "delete objects after `TIME`", func(c *config, d time.Duration) { c.TTL = d })
 	set.size("max_bytes", "refuse to grow beyond `SIZE`", func(c *config, n int64) { c.MaxBytes = n })
+	replicaSettings(set, func(c *config) (*int, **jetstream.Placement) { return &c.Replicas, &c.Placement })
 	storageSetting(set, func(c *config, t jetstream.StorageType) { c.Storage = t })
 	return action{
 		name: "add", args: "BUCKET", usage: "create a bucket", flags: set.flags,

@@ -34,6 +34,7 @@ func streamCommand(std console.Streams) *cli.Command {
 			streamBackup(),
 			streamRestore(),
 			streamPurge(),
+			streamStepDown(),
 			action{name: "rm", args: "STREAM", usage: "delete a stream and its consumers", destructive: true, run: removeStream},
 		), streamImportCommand(std)),
 	}
@@ -57,6 +58,7 @@ func streamSettings() *settings[jetstream.StreamConfig] {
 	choice(s, "retention", "`POLICY` for deleting messages", func(c *config, p jetstream.RetentionPolicy) { c.Retention = p },
 		jetstream.LimitsPolicy, jetstream.InterestPolicy, jetstream.WorkQueuePolicy)
 	s.duration("duplicate_window", "remember message IDs for `TIME`", func(c *config, d time.Duration) { c.Duplicates = d })
+	replicaSettings(s, func(c *config) (*int, **jetstream.Placement) { return &c.Replicas, &c.Placement })
 	return s
 }
 
@@ -96,8 +98,9 @@ var errNoChange = errors.New("no change is given, see --help")
 func streamEdit() action {
 	set := streamSettings()
 	return action{
-		name: "edit", args: "STREAM [SUBJECT...]", usage: "change the subjects or limits", flags: set.flags,
-		description: "Subjects replace the present ones. The value " + noLimit + " removes a limit. A lower limit deletes messages at once.",
+		name: "edit", args: "STREAM [SUBJECT...]", usage: "change the subjects, limits or replicas", flags: set.flags,
+		description: "Subjects replace the present ones. The value " + noLimit + " removes a limit or the tags. A lower limit " +
+			"deletes messages at once. With other replicas or tags, the stream moves in the background.",
 		run: func(ctx context.Context, s *session) error {
 			st, err := s.js.Stream(ctx, s.arg(0))
 			if err != nil {
@@ -144,6 +147,13 @@ func listStreams(ctx context.Context, s *session) error {
 		table.add(i.Config.Name, withCommas(i.State.Msgs), formatBytes(i.State.Bytes), withCommas(uint64(i.State.Consumers)),
 			formatAge(i.State.LastTime), inputsOf(&i.Config))
 	}
+	if slices.ContainsFunc(list, func(i *jetstream.StreamInfo) bool { return leaderOf(i.Cluster) != "" }) {
+		last := len(table[0]) - 1
+		table[0] = slices.Insert(table[0], last, "REPLICAS", "LEADER")
+		for n, i := range list {
+			table[n+1] = slices.Insert(table[n+1], last, currentReplicas(i), leaderOf(i.Cluster))
+		}
+	}
 	return s.printList(table, list, "There are no streams; shoal stream add creates one")
 }
 
@@ -159,6 +169,7 @@ func showStream(ctx context.Context, s *session) error {
 	t.field("description", c.Description)
 	t.field("stores", inputsOf(c))
 	t.field("storage", enumName(c.Storage))
+	t.replicaFields(info)
 	t.field("retention", enumName(c.Retention))
 	t.field("discard", enumName(c.Discard))
 	t.field("max_age", formatLimit(c.MaxAge, formatPeriod))
