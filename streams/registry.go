@@ -144,3 +144,13 @@ func (r *Replica) Usage(account string) (u Usage) {
 	r.registry.addUsage(&u, r.storage, account)
 	return u
 }
+
+// Limit returns the last value of [Replica.SetLimit] that was applied, or -1.
+func (r *Replica) Limit(account string) int64 {
+	r.registry.mu.RLock()
+	defer r.registry.mu.RUnlock()
+	if u, ok := r.registry.usage[r.storage][account]; ok {
+		return u.Limit
+	}
+	return -1
+}

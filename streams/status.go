@@ -11,6 +11,7 @@ type Status struct {
 	Term, Applied  uint64
 	Since          time.Time // when this replica learned of the leader, or lost it
 	Members        []Member  // the voters, then the learners; must not be modified
+	Generation     uint64    // grows after the handles of the streams were replaced
 
 	Full      bool  // the disk has no room for publishes
 	Repairing error // why the state is not loaded; the replica fetches what it lacks from the others
@@ -54,6 +55,9 @@ func (m *member) publishStatus() {
 	}
 	if s.Leader != old.Leader {
 		s.Since = time.Now()
+	}
+	if s.Generation = old.Generation; s.epoch != old.epoch || s.Repairing != old.Repairing {
+		s.Generation++
 	}
 	m.status.Store(s)
 	isAlike := func(a, b Member) bool { return a.ID == b.ID && a.Voter == b.Voter && a.Current == b.Current }
