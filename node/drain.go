@@ -38,7 +38,7 @@ func (d *drain) allow(yes bool) {
 // Drain sends clients to other nodes until [Node.Undrain]. The node refuses new clients, and queue groups
 // prefer members on other nodes. After LameDuckGrace, it disconnects its clients one by one within
 // LameDuckDuration. Drain returns as soon as draining has begun. It does nothing if the node is already
-// draining.
+// draining. Other nodes take the lead of its replicated streams before the first client is disconnected.
 //
 // Unless force is set, Drain fails if another server is draining or leaving, or if there is no other server.
 func (n *Node) Drain(ctx context.Context, force bool) error {
@@ -87,6 +87,7 @@ func (n *Node) beginDrain() {
 	// A shutdown must take drain.mu first, so it waits for this goroutine.
 	n.broker.Engine.Goroutines.Go(func() {
 		defer cancel()
+		n.streams.handOver(ctx)
 		n.clients.DisconnectAll(ctx, n.options().LameDuckGrace, n.options().LameDuckDuration)
 		if ctx.Err() == nil {
 			n.log.Info("Drained: the server refuses clients until it is undrained")
@@ -107,6 +108,9 @@ func (n *Node) Undrain() error {
 	}
 	d.stop()
 	d.stop = nil
+	if n.streams.isClustered() {
+		n.streams.links.Undrain()
+	}
 	n.log.Info("Accepting clients again")
 	d.active.Store(false)
 	n.broker.SetDraining(false)

@@ -26,6 +26,7 @@ func (n *Node) LameDuck(ctx context.Context) error {
 	}
 	n.log.Info("Entering lame duck mode, stop accepting new clients")
 	n.clients.StopAccepting()
+	n.streams.handOver(ctx)
 	n.broker.SetDraining(true)
 	if n.mesh.Addr() != nil {
 		n.mesh.Withdraw(false)

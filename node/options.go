@@ -119,7 +119,7 @@ type Options struct {
 	// value means none.
 	MaxClosedClients int
 
-	// Tags are labels for the node that monitoring shows.
+	// Tags are labels for the node that monitoring shows, and by which streams are placed.
 	Tags []string
 
 	// Metadata holds the operator's own keys and values about the node.

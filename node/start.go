@@ -19,7 +19,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		return err
 	}
 	n.logStarting()
-	running, stop := context.WithCancel(ctx)
+	stopping, stop := context.WithCancel(ctx)
 	n.state.setStop(stop)
 	defer func() {
 		go func() { // Shutdown waits for it through done
@@ -31,7 +31,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 			<-n.state.done
 		}
 	}()
-	if err := n.serve(running); err != nil {
+	if err := n.serve(n.streams.afterHandOver(stopping)); err != nil {
 		return err
 	}
 	n.drain.allow(true)

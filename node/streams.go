@@ -1,16 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"log/slog"
-	"math"
 	"time"
 
 	"shoal/node/jetstream"
 	"shoal/node/pubsub"
+	"shoal/node/streamlinks"
 )
 
 const (
@@ -18,19 +15,15 @@ const (
 	streamsStartTimeout = 5 * time.Second
 	// streamsStopTimeout limits how long Shutdown waits for the store after its context has ended.
 	streamsStopTimeout = 2 * time.Second
-	// claimInterval is the time between requests to a peer that may still serve streams.
-	claimInterval = 100 * time.Millisecond
-	claimRequest  = "streams_claim"
 )
 
 // streamHost runs the JetStream service of a node. A nil streamHost stands for a node without streams.
-//
-// Streams are not replicated, so only one server of a cluster may serve them. A node with streams compares its
-// claim with that of each peer with streams. If its claim is weaker, it stops its streams until it restarts: if it
-// took over from a failed peer, clients would store messages in two places.
 type streamHost struct {
 	*Node
 	service      *jetstream.Service
+	links        *streamlinks.Links // nil without a cluster port
+	patient      context.Context    // ends when a shutdown has run out of time
+	hurry        context.CancelFunc
 	meshReady    chan struct{} // closed when the node knows its first peers
 	peersChanged chan struct{}
 	stopped      chan struct{} // closed when the store is closed
@@ -49,7 +42,12 @@ func newStreamHost(n *Node) (h *streamHost, err error) {
 		return nil, nil
 	}
 	h = &streamHost{Node: n, meshReady: make(chan struct{}), peersChanged: make(chan struct{}, 1), stopped: make(chan struct{})}
-	n.mesh.HandleRequest(claimRequest, false, func(context.Context, string, json.RawMessage) (any, error) { return h.claim(), nil })
+	h.patient, h.hurry = context.WithCancel(context.Background())
+	if n.options().Cluster.Port != 0 {
+		if h.links, err = streamlinks.New(n.mesh); err != nil {
+			return nil, err
+		}
+	}
 	h.service, err = jetstream.New(n.broker, h, n.options().JetStream)
 	return h, err
 }
@@ -72,6 +70,9 @@ func (h *streamHost) Accounts() ([]pubsub.AccountOptions, string) {
 func (h *streamHost) run(ctx context.Context) {
 	if h == nil {
 		return
+	}
+	if h.isClustered() {
+		h.broker.Engine.Goroutines.Go(h.followPeers)
 	}
 	h.broker.Engine.Goroutines.Go(func() {
 		defer close(h.stopped)
@@ -107,6 +108,7 @@ func (h *streamHost) stopsInTime() bool {
 	if h == nil {
 		return true
 	}
+	h.hurry()
 	select {
 	case <-h.stopped:
 		return true
@@ -123,80 +125,4 @@ func (h *streamHost) isActive() bool {
 	}
 	err := h.service.Err()
 	return err == nil || err == jetstream.ErrStarting
-}
-
-func (h *streamHost) notePeers() {
-	if h == nil {
-		return
-	}
-	select {
-	case h.peersChanged <- struct{}{}:
-	default:
-	}
-}
-
-// AwaitTurn implements [jetstream.Host]. Later peers are checked in the background until ctx ends.
-func (h *streamHost) AwaitTurn(ctx context.Context) {
-	settleAfter := func(event <-chan struct{}) {
-		select {
-		case <-event:
-		case <-ctx.Done():
-		}
-		for ctx.Err() == nil && !h.compareClaims(ctx) {
-			select {
-			case <-time.After(claimInterval):
-			case <-ctx.Done():
-			}
-		}
-	}
-	settleAfter(h.meshReady)
-	h.broker.Engine.Goroutines.Go(func() {
-		for ctx.Err() == nil {
-			settleAfter(h.peersChanged)
-		}
-	})
-}
-
-// compareClaims stops the streams if a peer has a stronger claim. It reports whether no peer has a claim.
-func (h *streamHost) compareClaims(ctx context.Context) (alone bool) {
-	alone = true
-	for _, p := range h.mesh.Peers() {
-		if !p.JetStream {
-			continue
-		}
-		theirs := streamClaim{Active: true, Known: true} // the strongest, because a nats-server never gives way
-		if p.IsShoal && h.mesh.Request(ctx, p.ID, claimRequest, nil, &theirs) != nil {
-			theirs.Known = false
-		}
-		if theirs.Active && theirs.Known && theirs.beats(h.claim()) {
-			h.service.Stop(fmt.Errorf("%s has JetStream enabled too, and %w; "+
-				"enable it on just one of them, whose streams all clients can then use, and restart this server", p.Name, jetstream.ErrOtherServer))
-			return false
-		}
-		alone = alone && !theirs.Active
-	}
-	return alone
-}
-
-// streamClaim ranks the servers that have streams enabled.
-type streamClaim struct {
-	Active  bool   `json:"active"`
-	Known   bool   `json:"known"`  // the store is open, so Oldest is valid
-	Oldest  int64  `json:"oldest"` // creation time of the oldest stream; the maximum if there is none
-	Started int64  `json:"started"`
-	ID      string `json:"id"`
-}
-
-func (h *streamHost) claim() streamClaim {
-	oldest, known := h.service.OldestStream()
-	c := streamClaim{Active: h.isActive(), Known: known, Oldest: math.MaxInt64, Started: h.start.UnixNano(), ID: h.id}
-	if !oldest.IsZero() {
-		c.Oldest = oldest.UnixNano()
-	}
-	return c
-}
-
-// beats prefers the server with the oldest stream, and then the one that has run longer.
-func (c streamClaim) beats(other streamClaim) bool {
-	return cmp.Or(cmp.Compare(c.Oldest, other.Oldest), cmp.Compare(c.Started, other.Started), cmp.Compare(c.ID, other.ID)) < 0
 }

@@ -192,8 +192,7 @@ func (t *tester) config(s *server, members []*server, r request) (string, error)
 			return "", fmt.Errorf("the tester does not implement the snippet %q", place)
 		}
 	}
-	// One node of a shoal cluster serves the streams. Clients of the others reach it over the routes.
-	if r.JetStream && (s == members[0] || t.kind.Name != broker.Shoal.Name) {
+	if r.JetStream {
 		parts = append(parts, fmt.Sprintf("jetstream {\nstore_dir: %q\n%s\n}", filepath.Join(t.dir, s.Name), r.Snippets["jetstream"]))
 	}
 	if s.Cluster != "" {

@@ -32,6 +32,8 @@ func (b *block) jetStream(o *jetstream.Options) {
 	}
 	j.flag(&o.Enabled, "enabled", "enable")
 	j.text(&o.Domain, "domain")
+	j.text(&o.UniqueTag, "unique_tag")
+	j.duration(&o.ReplaceAfter, false, "replace_after")
 	j.storeLimit(&o.MaxMemory, "max_memory_store", "max_mem_store", "max_mem")
 	j.storeLimit(&o.MaxStorage, "max_file_store", "max_file")
 	j.limit(&o.MaxRequests, "request_queue_limit")
@@ -74,7 +76,7 @@ func (b *block) streamLimits(l *api.ServerLimits) {
 	if v := b.take("duplicate_window"); v != nil {
 		l.DuplicateWindow, _ = b.durationOf(v, false, "duplicate_window")
 	}
-	b.noEffect(notReplicated, "max_ha_assets")
+	b.noEffect(ownReplication, "max_ha_assets")
 	if v := b.take("batch"); v != nil {
 		batch := b.block(v, b.prefix()+"batch")
 		batch.limit(&l.MaxBatchesPerStream, "max_inflight_per_stream")
@@ -86,7 +88,7 @@ func (b *block) streamLimits(l *api.ServerLimits) {
 	b.done()
 }
 
-const notReplicated = "streams are not replicated"
+const ownReplication = "it tunes the replication of nats-server, and that of shoal differs"
 
 func (b *block) unusedStreamKeys() {
 	// Not even --ignore_unsupported stores data in the clear that was meant to be encrypted.
@@ -100,8 +102,8 @@ func (b *block) unusedStreamKeys() {
 			b.warnf(v.at, "%ssync_interval: has no effect, shoal always syncs before it acknowledges", b.prefix())
 		}
 	}
-	for _, name := range []string{"unique_tag", "max_outstanding_catchup", "meta_compact", "meta_compact_size", "meta_compact_sync", "extension_hint"} {
-		b.noEffect(notReplicated, name)
+	for _, name := range []string{"max_outstanding_catchup", "meta_compact", "meta_compact_size", "meta_compact_sync", "extension_hint"} {
+		b.noEffect(ownReplication, name)
 	}
 	for _, name := range []string{"max_buffered_size", "max_buffered_msgs", "max_concurrent_io"} {
 		b.noEffect("all streams share one queue and one writer", name)
@@ -125,7 +127,7 @@ func (b *block) accountStreams(o *jetstream.Options, account string) {
 		j.number(&l.MaxConsumers, -1, maxNumber, "max_consumers", "consumers")
 		j.number(&l.MaxAckPending, -1, maxNumber, "max_ack_pending")
 		j.flag(&l.MaxBytesRequired, "max_bytes_required", "max_stream_bytes", "max_bytes")
-		j.noEffect(notReplicated, "cluster_traffic")
+		j.noEffect(ownReplication, "cluster_traffic")
 		j.done()
 	}
 	if o.Accounts == nil {

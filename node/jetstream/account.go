@@ -30,6 +30,8 @@ type account struct {
 	requests  requestCounts
 	consumers accountConsumers
 	transfers transfers
+	outbound  outbound // only in a cluster
+	pulls     pulls    // only in a cluster
 
 	mu      sync.RWMutex // guards streams
 	streams map[string]*stream
@@ -57,25 +59,13 @@ func (s *Service) startAccount(o *pubsub.AccountOptions, limits api.AccountLimit
 	}
 	a.consumers.Account = s.consumers.NewAccount(name, consumerHost{a})
 	s.setAccount(name, a)
-	for _, stored := range s.engine.Streams(name) {
-		if st := (&stream{Stream: stored, account: a}); st.Config().IsRestoring() {
-			st.abandonRestore(ErrStopped)
-		} else {
-			st.serve()
-		}
-	}
-	for _, prefix := range []string{consumer.AckPrefix, consumer.FlowPrefix, apiPrefix} {
-		a.intake.subscribe(prefix+">", nil)
-	}
-	for _, st := range a.streamList() {
-		st.startSources() // they make requests
-	}
+	s.mode.startAccount(a)
 	return nil
 }
 
 // stop ends all work. Publishes that are in the engine's queue are still acknowledged until close.
 func (a *account) stop() {
-	a.intake.close()
+	a.service.mode.stopAccount(a)
 	a.transfers.stop()
 	a.lanes.wait()
 	a.fast.stop()
@@ -83,7 +73,7 @@ func (a *account) stop() {
 		st.stopSources(false)
 	}
 	for _, st := range a.streamList() {
-		st.stopConsumers(false)
+		st.stop(consumer.Shutdown)
 	}
 }
 
@@ -106,7 +96,7 @@ func (a *account) configure(o *pubsub.AccountOptions, limits api.AccountLimits) 
 }
 
 func (a *account) configLimits() api.Limits {
-	return api.Limits{Server: a.service.options().Limits, Account: a.limits()}
+	return api.Limits{Server: a.service.options().Limits, Account: a.limits(), Clustered: a.service.Cluster() != nil}
 }
 
 // stream returns the named stream, or nil.
@@ -139,31 +129,44 @@ func (a *account) copyingStreams() (list []*stream) {
 	return list
 }
 
-// setStream makes a stream visible to clients, or hides it if st is nil.
-func (a *account) setStream(name string, st *stream) {
+// setStream makes a stream visible to clients.
+func (a *account) setStream(st *stream) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.streams[name] = st; st == nil {
-		delete(a.streams, name)
-	}
+	a.streams[st.Name()] = st
 }
 
+// removeStream hides a stream, and reports whether it was visible.
+func (a *account) removeStream(st *stream) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.streams[st.Name()] != st {
+		return false
+	}
+	delete(a.streams, st.Name())
+	return true
+}
+
+// info describes the part of the account that this node stores and serves.
 func (a *account) info() api.AccountInfo {
-	usage := a.service.engine.Usage(a.name)
-	info := api.AccountInfo{
+	info := a.infoWith(a.service.engine.Usage(a.name))
+	info.API = a.requests.stats()
+	for _, st := range a.streamList() {
+		info.Streams++
+		info.Consumers += st.consumerCount()
+	}
+	return info
+}
+
+func (a *account) infoWith(usage streams.Usage) api.AccountInfo {
+	return api.AccountInfo{
 		Memory:          usage.Memory,
 		Storage:         usage.Storage,
 		ReservedMemory:  usage.ReservedMemory,
 		ReservedStorage: usage.ReservedStorage,
 		Limits:          a.limits(),
 		Domain:          a.service.options().Domain,
-		API:             a.requests.stats(),
 	}
-	for _, st := range a.streamList() {
-		info.Streams++
-		info.Consumers += st.consumerCount()
-	}
-	return info
 }
 
 // send publishes messages as one batch. An invalid message is left out, so that one client's odd reply subject

@@ -18,21 +18,23 @@ type call struct {
 	noAudit          bool   // a success is neither counted nor audited
 	// handle returns the result or an error. If it returns neither, it calls respond itself.
 	handle func(*request) (any, *api.Error)
+	// inCluster, if not nil, replaces handle in a cluster.
+	inCluster func(*clustered, *request) (any, *api.Error)
 }
 
 var calls = []call{
-	{name: "INFO", response: "account_info", handle: accountInfo},
-	{name: "STREAM.NAMES", response: "stream_names", zero: streamPage[string]{}, handle: streamNames},
-	{name: "STREAM.LIST", response: "stream_list", zero: streamPage[string]{Streams: []string{}}, handle: listStreams},
-	{name: "STREAM.CREATE", minArgs: 1, maxArgs: 1, response: "stream_create", handle: createStream},
+	{name: "INFO", response: "account_info", handle: accountInfo, inCluster: (*clustered).accountInfo},
+	{name: "STREAM.NAMES", response: "stream_names", zero: streamPage[string]{}, handle: streamNames, inCluster: (*clustered).streamNames},
+	{name: "STREAM.LIST", response: "stream_list", zero: streamPage[string]{Streams: []string{}}, handle: listStreams, inCluster: (*clustered).listStreams},
+	{name: "STREAM.CREATE", minArgs: 1, maxArgs: 1, response: "stream_create", handle: createStream, inCluster: (*clustered).createStream},
 	{name: "STREAM.UPDATE", minArgs: 1, maxArgs: 1, response: "stream_update", handle: updateStream},
-	{name: "STREAM.INFO", minArgs: 1, maxArgs: 1, response: "stream_info", zero: api.Page{}, handle: streamInfo},
-	{name: "STREAM.DELETE", minArgs: 1, maxArgs: 1, response: "stream_delete", handle: deleteStream},
+	{name: "STREAM.INFO", minArgs: 1, maxArgs: 1, response: "stream_info", zero: api.Page{}, handle: streamInfo, inCluster: (*clustered).streamInfo},
+	{name: "STREAM.DELETE", minArgs: 1, maxArgs: 1, response: "stream_delete", handle: deleteStream, inCluster: (*clustered).deleteStream},
 	{name: "STREAM.PURGE", minArgs: 1, maxArgs: 1, response: "stream_purge", zero: purged{}, handle: purgeStream},
 	{name: "STREAM.MSG.GET", minArgs: 1, maxArgs: 1, response: "stream_msg_get", noAudit: true, handle: getMessage},
 	{name: "STREAM.MSG.DELETE", minArgs: 1, maxArgs: 1, response: "stream_msg_delete", handle: deleteMessage},
 	{name: "STREAM.SNAPSHOT", minArgs: 1, maxArgs: 1, response: "stream_snapshot", handle: snapshotStream},
-	{name: "STREAM.RESTORE", minArgs: 1, maxArgs: 1, response: "stream_restore", zero: api.RestoreResponse{}, handle: restoreStream},
+	{name: "STREAM.RESTORE", minArgs: 1, maxArgs: 1, response: "stream_restore", zero: api.RestoreResponse{}, handle: restoreStream, inCluster: (*clustered).restoreStream},
 
 	{name: "CONSUMER.CREATE", minArgs: 1, maxArgs: -1, response: "consumer_create", handle: createConsumer},
 	{name: durableCreate, minArgs: 2, maxArgs: 2, response: "consumer_create", handle: createConsumer},
@@ -44,14 +46,14 @@ var calls = []call{
 	{name: "CONSUMER.RESET", minArgs: 2, maxArgs: 2, response: "consumer_reset", zero: resetState{}, noAudit: true, handle: resetConsumer},
 	{name: "CONSUMER.UNPIN", minArgs: 2, maxArgs: 2, response: "consumer_unpin", handle: unpinConsumer},
 
-	{name: "STREAM.LEADER.STEPDOWN", minArgs: 1, maxArgs: 1, response: "stream_leader_stepdown", handle: needsReplicas},
-	{name: "STREAM.PEER.REMOVE", minArgs: 1, maxArgs: 1, response: "stream_remove_peer", handle: needsReplicas},
-	{name: "STREAM.PEER.EVACUATE", minArgs: 1, maxArgs: 1, response: "stream_evacuate_peer", handle: needsReplicas},
-	{name: "STREAM.CANCEL_MOVE", minArgs: 1, maxArgs: 1, response: "stream_cancel_move", handle: needsReplicas},
-	{name: "CONSUMER.LEADER.STEPDOWN", minArgs: 2, maxArgs: 2, response: "consumer_leader_stepdown", handle: needsReplicas},
-	{name: "CONSUMER.PEER.REMOVE", minArgs: 2, maxArgs: 2, response: "consumer_remove_peer", handle: needsReplicas},
-	{name: "CONSUMER.PEER.EVACUATE", minArgs: 2, maxArgs: 2, response: "consumer_evacuate_peer", handle: needsReplicas},
-	{name: "META.LEADER.STEPDOWN", response: "meta_leader_stepdown", handle: needsReplicas},
+	{name: "STREAM.LEADER.STEPDOWN", minArgs: 1, maxArgs: 1, response: "stream_leader_stepdown", handle: needsReplicas, inCluster: (*clustered).stepDown},
+	{name: "STREAM.PEER.REMOVE", minArgs: 1, maxArgs: 1, response: "stream_remove_peer", handle: needsReplicas, inCluster: (*clustered).removePeer},
+	{name: "STREAM.PEER.EVACUATE", minArgs: 1, maxArgs: 1, response: "stream_evacuate_peer", handle: needsReplicas, inCluster: (*clustered).removePeer},
+	{name: "STREAM.CANCEL_MOVE", minArgs: 1, maxArgs: 1, response: "stream_cancel_move", handle: needsReplicas, inCluster: (*clustered).cancelMove},
+	{name: "CONSUMER.LEADER.STEPDOWN", minArgs: 2, maxArgs: 2, response: "consumer_leader_stepdown", handle: needsReplicas, inCluster: (*clustered).stepDown},
+	{name: "CONSUMER.PEER.REMOVE", minArgs: 2, maxArgs: 2, response: "consumer_remove_peer", handle: needsReplicas, inCluster: (*clustered).removePeer},
+	{name: "CONSUMER.PEER.EVACUATE", minArgs: 2, maxArgs: 2, response: "consumer_evacuate_peer", handle: needsReplicas, inCluster: (*clustered).removePeer},
+	{name: "META.LEADER.STEPDOWN", response: "meta_leader_stepdown", handle: needsReplicas, inCluster: (*clustered).needsSystemAccount},
 }
 
 // findCall returns the call for a subject of the API, and its arguments. For an unknown subject, it returns a call
@@ -68,6 +70,17 @@ func findCall(subject string) (*call, []string) {
 		}
 	}
 	return &call{response: "system", handle: unknownCall}, nil
+}
+
+// kind classifies the call by its verb.
+func (c *call) kind() messageKind {
+	switch verb := c.name[strings.LastIndexByte(c.name, '.')+1:]; {
+	case verb == "INFO" || verb == "NAMES" || verb == "LIST" || verb == "GET":
+		return kindRead
+	case c.name == "STREAM.DELETE":
+		return kindDelete
+	}
+	return kindWrite
 }
 
 func unknownCall(r *request) (any, *api.Error) {

@@ -9,7 +9,7 @@ import (
 	"shoal/streams/api"
 )
 
-// Two locks are held, in this order, from the check of a configuration until the engine has it. They are separate
+// A single node holds two locks, in this order, from the check of a configuration until the engine has it. They are separate
 // because comparing many subjects takes long, and must not delay other accounts.
 type (
 	subjectLock struct{ sync.Mutex } // guards the names and subjects of an account's streams
@@ -21,12 +21,7 @@ func (a *account) prepareStream(config *api.StreamConfig, pedantic bool) *api.Er
 	if err := config.Prepare(a.configLimits(), pedantic); err != nil {
 		return err
 	}
-	return config.PrepareOrigins(func(name string) *api.StreamConfig {
-		if st := a.stream(name); st != nil {
-			return st.Config()
-		}
-		return nil
-	}, pedantic)
+	return config.PrepareOrigins(func(name string) *api.StreamConfig { return a.service.mode.config(a, name) }, pedantic)
 }
 
 // addStream stores a stream with a prepared configuration. A zero created means now. Clients do not see the stream
@@ -54,8 +49,7 @@ func (a *account) addStream(config *api.StreamConfig, created time.Time) (*strea
 	return &stream{Stream: result.Stream, account: a}, nil
 }
 
-// storeConfig replaces the configuration of a stream, and its subscriptions.
-func (st *stream) storeConfig(config *api.StreamConfig) *api.Error {
+func (single) storeConfig(st *stream, config *api.StreamConfig) *api.Error {
 	a := st.account
 	a.subjects.Lock()
 	defer a.subjects.Unlock()

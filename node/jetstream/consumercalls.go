@@ -21,6 +21,9 @@ func (r *request) consumer() (*stream, *consumer.Consumer, *api.Error) {
 		return nil, nil, err
 	}
 	c := st.consumer(r.args[1])
+	if st.consumers.unreadable[r.args[1]] {
+		return nil, nil, api.CodeUnavailable.Err()
+	}
 	if c == nil {
 		return nil, nil, api.CodeConsumerNotFound.Err()
 	}
@@ -52,6 +55,9 @@ func createConsumer(r *request) (any, *api.Error) {
 			return nil, err
 		}
 		return c.Info(), nil
+	}
+	if st.consumers.unreadable[config.Name] {
+		return nil, api.CodeUnavailable.Err()
 	}
 	if body.Action == api.ActionUpdate {
 		return nil, api.CodeConsumerDoesNotExist.Err()

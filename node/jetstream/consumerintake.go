@@ -35,7 +35,7 @@ func (a *account) takeForConsumer(op *wire.Op) bool {
 			c.Flow(rest, header)
 		case c != nil && c.Config().AckPolicy != api.AckNone:
 			c.Ack(rest, op.Reply, body)
-		default:
+		case !a.service.mode.forward(a, string(stream), kindAck, op):
 			a.disown(op)
 		}
 		return true
@@ -47,7 +47,9 @@ func (a *account) takeForConsumer(op *wire.Op) bool {
 	stream, name, _ := bytes.Cut(names, []byte{'.'})
 	switch c := a.addressee(stream, name); {
 	case c == nil:
-		a.disown(op)
+		if !a.service.mode.forward(a, string(stream), kindPull, op) {
+			a.disown(op)
+		}
 	case checkLevel(header) != nil:
 		a.lanes.refuse(pubsub.Message{Subject: string(op.Reply), Header: statusHeader("412 Required Api Level")})
 	case !bytes.Contains(body, []byte("no_wait")) || !a.pullWhenSettled(c, op.Reply, body):
@@ -63,7 +65,7 @@ func (a *account) addressee(stream, name []byte) *consumer.Consumer {
 		return c
 	}
 	ac.flush()
-	if st := a.stream(string(stream)); st != nil {
+	if st := a.stream(string(stream)); st != nil && st.isOpen.Load() {
 		ac.last = st.consumer(string(name))
 	}
 	return ac.last
@@ -93,7 +95,13 @@ func (a *account) pullWhenSettled(c *consumer.Consumer, reply, body []byte) bool
 	reply, body = bytes.Clone(reply), bytes.Clone(body)
 	return a.lanes.add(laneKey{laneDirect, st.Name()}, job{len(reply) + len(body), func(*outbox) {
 		st.settle()
-		c.Pull(reply, body)
-		c.Wake()
+		a.intake.with(func() {
+			if st.isOpen.Load() {
+				c.Pull(reply, body)
+				c.Wake()
+			} else {
+				a.endPull(string(reply))
+			}
+		})
 	}})
 }

@@ -2,6 +2,7 @@ package jetstream
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -14,6 +15,9 @@ import (
 
 // streamConsumers is the table of a stream's consumers. Only the stream's lane changes it.
 type streamConsumers struct {
+	isLoaded   bool
+	unreadable map[string]bool // stored consumers that could not be loaded
+
 	mu      sync.RWMutex // guards the rest
 	byName  map[string]*consumer.Consumer
 	visible int // those that are not direct
@@ -93,27 +97,35 @@ func (t *streamConsumers) remove(c *consumer.Consumer) {
 	}
 }
 
-// startConsumers loads the stored consumers.
-func (st *stream) startConsumers() {
-	a := st.account
+// storedConsumers returns the consumers that clients see, as the replica has them.
+func (st *stream) storedConsumers() []streams.Consumer {
+	return slices.DeleteFunc(st.Consumers(), func(c streams.Consumer) bool { return c.Config.Direct })
+}
+
+// startConsumers loads the stored consumers, and reports whether all are running. A further call tries the others
+// again.
+func (st *stream) startConsumers() bool {
+	a, t := st.account, &st.consumers
+	if t.isLoaded && len(t.unreadable) == 0 {
+		return true
+	}
+	unreadable := make(map[string]bool)
 	for _, stored := range st.Consumers() {
+		if t.isLoaded && !t.unreadable[stored.Name] {
+			continue
+		}
 		if c, err := a.consumers.Load(st.Stream, stored); err == nil {
-			st.consumers.add(c)
-		} else {
+			t.add(c)
+		} else if unreadable[stored.Name] = true; !t.isLoaded && !errors.Is(err, streams.ErrClosed) {
 			a.service.log.Error("A consumer is kept but not served, because its stream cannot be read",
 				"account", a.name, "stream", st.Name(), "consumer", stored.Name, "error", err)
 		}
 	}
+	t.isLoaded, t.unreadable = true, unreadable
+	return len(unreadable) == 0
 }
 
-func (st *stream) stopConsumers(deleted bool) {
-	for _, c := range st.allConsumers() {
-		st.consumers.remove(c)
-		c.Close(deleted)
-	}
-}
-
-// storeConsumers makes the engine know all consumers, before the retention begins to depend on them.
+// storeConsumers makes the engine know all consumers, before the retention or another node depends on them.
 func (st *stream) storeConsumers() *api.Error {
 	for _, c := range st.allConsumers() {
 		if err := c.Store(); err != nil {
@@ -144,7 +156,7 @@ func (st *stream) removeConsumer(c *consumer.Consumer) *api.Error {
 	err := c.Delete()
 	if err == nil {
 		st.consumers.remove(c)
-		c.Close(true)
+		c.Close(consumer.Deleted)
 	}
 	return err
 }
@@ -155,6 +167,10 @@ type consumerHost struct{ *account }
 func (h consumerHost) Domain() (string, bool) {
 	o := h.service.options()
 	return o.Domain, o.AckV2
+}
+
+func (h consumerHost) Replicas(stream string) *api.ClusterInfo {
+	return h.service.mode.replicas(h.account, stream)
 }
 
 func (h consumerHost) Send(messages ...pubsub.Message) { h.service.send(h.acks, messages...) }

@@ -40,26 +40,31 @@ func (r *request) status(status statusError) pubsub.Message {
 	return pubsub.Message{Subject: r.reply, Header: statusHeader(string(status))}
 }
 
-// directStream returns the stream that answers direct gets for a name: that stream, or else a mirror of it.
-func (a *account) directStream(name string) *stream {
-	if st := a.stream(name); st != nil && st.Config().AllowDirect {
-		return st
-	}
-	for _, st := range a.streamList() {
-		if c := st.Config(); c.MirrorDirect && c.Mirror != nil && c.Mirror.Name == name {
-			return st
+// directMirror returns the name of a mirror that answers direct gets for the named stream, or "".
+func (a *account) directMirror(name string) string {
+	for _, config := range a.service.mode.mirrors(a, name) {
+		if config.MirrorDirect {
+			return config.Name
 		}
 	}
-	return nil
+	return ""
+}
+
+// disown answers a direct get as if no stream subscribed to its subject.
+func (r *request) disown(out *outbox) {
+	if !r.account.isImported(r.subject) {
+		out.add(noResponders(r.subject, r.reply))
+	}
 }
 
 // directGet answers DIRECT.GET with the messages themselves, not with JSON.
 func (r *request) directGet(out *outbox) {
-	g := directGet{stream: r.account.directStream(r.args[0]), reply: r.reply, out: out}
+	if r.relay != nil {
+		out = &outbox{relay: r.relay}
+		defer out.flush()
+	}
+	g := directGet{stream: r.account.service.mode.directStream(r, out), reply: r.reply, out: out}
 	if g.stream == nil {
-		if !r.account.isImported(r.subject) {
-			out.add(noResponders(r.subject, r.reply))
-		}
 		return
 	}
 	err := g.parse(r)
@@ -67,6 +72,8 @@ func (r *request) directGet(out *outbox) {
 		err = g.run()
 	}
 	switch status, isStatus := err.(statusError); {
+	case err != nil && !g.stream.isCurrent(): // a stream that has moved away reads as empty
+		r.disown(out)
 	case isStatus:
 		out.add(r.status(status))
 	case errors.Is(err, streams.ErrNoMessage):

@@ -8,5 +8,17 @@
 // publishes into the engine's queue, requests into a lane per stream. So a slow disk never delays a core message.
 // The engine reports the results of each write, and their acknowledgements leave as one batch.
 //
-// Start reading at intake.go. calls.go lists the requests.
+// Start reading at intake.go. calls.go lists the requests, and mode.go all that differs in a cluster.
+//
+// # In a cluster
+//
+// A node serves the streams that it leads (leadership.go). Publishes reach it through its own subscriptions. Every
+// other message reaches exactly one entry node through [pubsub.EntryQueue]:
+//
+//  1. The entry node queues it for its stream (outbound.go), and offers the queue to the leader (forward.go).
+//  2. The leader takes all messages or none (accept.go). It executes them and responds as a single node does.
+//  3. If there is no such stream, or no leader in time, the entry node executes the request without a stream. So it
+//     creates the stream, or responds with the error (clustercalls.go).
+//
+// A direct get ends at the first node with a replica. Requests about a whole account ask all nodes (survey.go).
 package jetstream

@@ -256,6 +256,10 @@ func (b *fastBatch) step(reply []byte, respond func(reply string)) {
 func (b *fastBatch) stored(results []streams.Result) {
 	for i := 0; i < len(results) && !b.ended; i++ {
 		result := &results[i]
+		if b.stream.account.mustWithhold(result.Err) {
+			b.ended = true
+			return
+		}
 		r, _ := parseFastReply(result.Reply)
 		if result.Staged { // the message also has the headers of an atomic batch, and is not stored
 			result.Err = api.CodeFastBatchPattern.Err()

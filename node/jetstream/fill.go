@@ -162,7 +162,9 @@ func (f *filler) addConsumer(c *streams.Consumer) error {
 	if limit := limits.MaxConsumers(f.config); limit > 0 && (f.consumers > limit || f.sourcing > max(limit, minDirectLimit)) {
 		return api.CodeMaxConsumers.Err()
 	}
-	c.Config.Replicas = min(c.Config.Replicas, f.config.Replicas)
+	if c.Config.Replicas > f.config.Replicas || c.Config.Replicas > 0 && f.config.Retention != api.RetentionLimits {
+		c.Config.Replicas = f.config.Replicas
+	}
 	if err := c.Config.Prepare(f.config, limits, false); err != nil {
 		return err
 	}

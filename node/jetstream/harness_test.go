@@ -86,16 +86,22 @@ type client struct {
 	*nats.Conn
 	t     testing.TB
 	inbox chan *nats.Msg
+	reply string
 }
 
 // connect logs in to the given account, which is empty if the server has none.
 func (s *server) connect(account string) *client {
 	s.t.Helper()
+	return s.connectWith(account, "r.>", "r.1")
+}
+
+func (s *server) connectWith(account, inbox, reply string) *client {
+	s.t.Helper()
 	nc, err := nats.Connect(s.ClientURL(), nats.UserInfo(account, "p"), nats.NoReconnect(), nats.Timeout(wiretest.Timeout))
 	check(s.t, err)
 	s.t.Cleanup(nc.Close)
-	c := &client{nc, s.t, make(chan *nats.Msg, 4096)}
-	c.listen("r.>")
+	c := &client{nc, s.t, make(chan *nats.Msg, 4096), reply}
+	c.listen(inbox)
 	return c
 }
 
@@ -146,7 +152,7 @@ func (c *client) want(patterns ...string) {
 
 func (c *client) ask(subject, body string, want ...string) {
 	c.t.Helper()
-	c.send(subject, "r.1", body)
+	c.send(subject, c.reply, body)
 	c.want(want...)
 }
 

@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync"
 
+	"shoal/node/jetstream/consumer"
 	"shoal/node/pubsub"
 	"shoal/wire"
 )
@@ -36,18 +37,31 @@ func (in *intake) open(a *account) (err error) {
 func (in *intake) close() { in.local.Close() }
 
 // subscribe passes the messages on a valid subject to st, or to the API if st is nil. It does nothing after close.
-func (in *intake) subscribe(subject string, st *stream) (sid string) {
+func (in *intake) subscribe(subject, queue string, st *stream) (sid string) {
 	in.subscribing.Lock()
 	defer in.subscribing.Unlock()
 	in.mu.Lock()
 	in.newest = st
 	in.mu.Unlock()
 	// An account that imports another one's messages must not execute that account's requests.
-	sid, _ = in.local.Subscribe(pubsub.LocalSubscription{Subject: subject, NoImports: st == nil, NoUnpack: true})
+	sid, _ = in.local.Subscribe(pubsub.LocalSubscription{Subject: subject, Queue: queue, NoImports: st == nil, NoUnpack: true})
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.bySID[sid], in.newest = st, nil
 	return sid
+}
+
+func (in *intake) subscribeAPI() {
+	for _, prefix := range []string{consumer.AckPrefix, consumer.FlowPrefix, apiPrefix} {
+		in.subscribe(prefix+">", in.account.service.mode.queue(), nil)
+	}
+}
+
+// with runs f as a part of the intake, between two batches of messages.
+func (in *intake) with(f func()) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	f()
 }
 
 func (in *intake) unsubscribe(sid string) {

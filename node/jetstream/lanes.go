@@ -22,6 +22,7 @@ const (
 	laneCalls    laneKind = iota
 	laneDirect            // direct gets, which need not wait for a call that writes
 	laneRefusals          // never waits for the disk
+	lanePeers             // changes of the leader or the replicas
 	numLaneKinds
 )
 
@@ -49,6 +50,23 @@ func (l *lanes) add(key laneKey, j job) bool {
 	if l.closed || load.bytes >= maxLaneBytes || key.kind != laneRefusals && load.jobs >= l.account.service.options().MaxRequests {
 		return false
 	}
+	l.push(key, j)
+	return true
+}
+
+// schedule runs f in the lane of the stream's calls, however many wait. It does nothing if the account has stopped.
+func (st *stream) schedule(f func()) {
+	l := &st.account.lanes
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.closed {
+		l.push(laneKey{laneCalls, st.Name()}, job{run: func(*outbox) { f() }})
+	}
+}
+
+// push queues a job. The caller holds mu.
+func (l *lanes) push(key laneKey, j job) {
+	load := &l.load[key.kind]
 	load.jobs++
 	load.bytes += j.size
 	if l.queues == nil {
@@ -59,7 +77,6 @@ func (l *lanes) add(key laneKey, j job) bool {
 	if !running {
 		l.workers.Go(func() { l.work(key) })
 	}
-	return true
 }
 
 // call runs f in the lane of a stream's calls, and waits for it.
@@ -86,6 +103,7 @@ func (l *lanes) work(key laneKey) {
 			j.run(&out)
 		}
 		out.flush()
+		out.synced, out.isSynced = nil, false
 	}
 }
 
@@ -120,6 +138,11 @@ type outbox struct {
 	account  *account
 	messages []pubsub.Message
 	size     int
+	relay    func(...pubsub.Message) // if not nil, it sends the messages
+
+	// The direct gets that a lane has taken together share one check that the replica is current.
+	synced   *stream
+	isSynced bool
 }
 
 const maxOutboxBytes = 256 << 10
@@ -132,6 +155,10 @@ func (o *outbox) add(m pubsub.Message) {
 }
 
 func (o *outbox) flush() {
-	o.account.service.send(o.account.out, o.messages...)
+	if o.relay != nil {
+		o.relay(o.messages...)
+	} else {
+		o.account.service.send(o.account.out, o.messages...)
+	}
 	o.messages, o.size = o.messages[:0], 0
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"shoal/node/pubsub"
 	"shoal/streams"
@@ -37,6 +38,10 @@ type Options struct {
 	// Domain makes the API also available as $JS.<Domain>.API. It applies even if Enabled is false, so that clients
 	// of this node can address the streams of a peer that way.
 	Domain string
+	// UniqueTag is a prefix of tags, such as "az:". The replicas of a stream go to servers whose tags with it differ.
+	UniqueTag string
+	// ReplaceAfter is how long a server may be absent before its replicas are rebuilt on other servers.
+	ReplaceAfter time.Duration
 	// Accounts lists the accounts that may use streams, with their limits. Start from [api.Unlimited]. The global
 	// account needs no entry if the node has no other account for clients.
 	Accounts map[string]api.AccountLimits
@@ -78,6 +83,9 @@ func (o Options) withDefaults() *Options {
 func (o *Options) Validate(accounts []pubsub.AccountOptions, system string) error {
 	if o.Domain != "" && !api.IsName(o.Domain) {
 		return fmt.Errorf("jetstream.domain: %q is not a name, leave out spaces, dots, slashes and wildcards", o.Domain)
+	}
+	if o.ReplaceAfter < 0 {
+		return fmt.Errorf("jetstream.replace_after: %v is negative", o.ReplaceAfter)
 	}
 	if o.MaxRequests < 0 {
 		return fmt.Errorf("jetstream.request_queue_limit: %d is negative", o.MaxRequests)

@@ -39,7 +39,7 @@ func (st *stream) refusePublish(reply []byte, err *api.Error) {
 	if err.Code == api.CodeTooManyRequests {
 		a.service.noteOverload(st)
 	}
-	if len(reply) == 0 {
+	if len(reply) == 0 || a.mustWithhold(err) || a.service.Cluster() != nil && !st.IsLeader() {
 		return
 	}
 	m := pubsub.Message{Subject: string(reply), Payload: appendPubAck(nil, "", &streams.Result{Stream: st.Stream, Err: err})}
@@ -47,6 +47,12 @@ func (st *stream) refusePublish(reply []byte, err *api.Error) {
 		m.Header = statusHeader(string(statusTooManyRequests))
 	}
 	a.lanes.refuse(m)
+}
+
+// mustWithhold reports whether the result of a publish says that this node has lost the lead. The new leader may
+// store and acknowledge the same message, so an error would make the client publish it twice.
+func (a *account) mustWithhold(err *api.Error) bool {
+	return err != nil && err.Code == api.CodeUnavailable && a.service.Cluster() != nil
 }
 
 // noteOverload logs refused publishes now and then. A publisher that asks for no acknowledgement cannot see them.
@@ -79,6 +85,9 @@ func (a *account) acknowledge(results []streams.Result) {
 	domain := a.service.options().Domain
 	for i := range results {
 		r := &results[i]
+		if a.mustWithhold(r.Err) {
+			continue
+		}
 		replyStart, payloadStart := replies.Len(), len(b.payloads)
 		replies.Write(r.Reply)
 		if !r.Staged {

@@ -9,7 +9,7 @@ import (
 )
 
 // refuseIn answers API requests in the given accounts, and in no others, with the error that they have no streams.
-// The system account may also purge an account.
+// The system account has calls of its own.
 func (s *Service) refuseIn(accounts map[string]bool, system string) {
 	for name, l := range s.refusers {
 		if !accounts[name] {
@@ -28,14 +28,21 @@ func (s *Service) refuseIn(accounts map[string]bool, system string) {
 		s.refusers[name] = l
 		handle := func(m *pubsub.Message) {
 			// A nats-server copies the requests of all its accounts to the system account.
-			if name == system && (api.Header(m.Header, headerRequestInfo) != nil || s.takePurge(l, m)) {
+			if name == system && (api.Header(m.Header, headerRequestInfo) != nil || s.takeSystemCall(l, m)) {
 				return
 			}
 			if m.Reply != "" && !isAPISubject([]byte(m.Reply)) {
 				s.send(l, refusal(m))
 			}
 		}
-		_, _ = l.Subscribe(pubsub.LocalSubscription{Subject: apiPrefix + ">", Private: true, NoImports: true, Handle: handle}) // valid and open
+		sub := pubsub.LocalSubscription{Subject: apiPrefix + ">", Queue: s.mode.queue(), Private: true, NoImports: true, Handle: handle}
+		_, _ = l.Subscribe(sub) // valid and open
+		if name == system && sub.Queue != "" {
+			for _, c := range s.mode.systemCalls() { // for the clients of servers without streams
+				sub.Subject, sub.Private = apiPrefix+c.pattern, false
+				_, _ = l.Subscribe(sub)
+			}
+		}
 	}
 }
 

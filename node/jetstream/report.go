@@ -31,15 +31,18 @@ func (s *Service) Summary() Summary {
 	return Summary{s.engine.Usage(""), len(*s.accounts.Load()), s.apiStats(), s.engine.Stats()}
 }
 
-// Has reports whether an account is served. Unless their names are empty, it must have the stream, and that must
-// have the consumer. Has never waits for the disk.
+// Has reports whether an account is served. Unless their names are empty, it must have the stream, and this node
+// must serve the consumer. Has never waits for the disk.
 func (s *Service) Has(account, stream, consumer string) bool {
 	a := s.account(account)
 	if a == nil || stream == "" {
 		return a != nil
 	}
 	st := a.stream(stream)
-	return st != nil && (consumer == "" || st.consumer(consumer) != nil)
+	if consumer == "" {
+		return s.mode.config(a, stream) != nil
+	}
+	return st != nil && st.consumer(consumer) != nil
 }
 
 // ReportOptions select the details about consumers in a report.
@@ -121,7 +124,7 @@ func (s *Service) report(o ReportOptions) (accounts []AccountReport) {
 		if o.Account != "" && o.Account != a.name {
 			details = ReportOptions{}
 		}
-		for _, st := range a.streamList() {
+		for _, st := range s.mode.stored(a) {
 			r.Streams = append(r.Streams, st.report(details))
 		}
 		accounts = append(accounts, r)
@@ -138,7 +141,7 @@ func (st *stream) report(o ReportOptions) StreamReport {
 		}
 		return list
 	}
-	r := StreamReport{StreamInfo: st.info()}
+	r := StreamReport{StreamInfo: st.infoWithLeader()}
 	if o.Consumers {
 		r.Consumers = infos(st.consumerList())
 	}

@@ -2,6 +2,7 @@ package jetstream
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -26,6 +27,14 @@ type request struct {
 	args           []string // the tokens after the name of the call
 	header, body   []byte
 	responseHeader []byte
+	kind           messageKind
+	target         *stream // the stream that executes the request, or nil
+
+	// These are used only in a cluster.
+	missing     *api.Error              // the reason why the entry node executes the request without a target
+	isPending   bool                    // the entry node has done its part, and the leader responds
+	isForMirror bool                    // a direct get has turned to a mirror already
+	relay       func(...pubsub.Message) // if not nil, it sends the responses
 }
 
 // takeRequest copies a request into its lane. It runs in the intake.
@@ -35,33 +44,62 @@ func (a *account) takeRequest(op *wire.Op) {
 		// It matches both imports, and an error would arrive before the stream's acknowledgement.
 		return
 	}
-	data := bytes.Clone(op.Payload)
-	r := &request{account: a, subject: string(op.Subject), reply: string(op.Reply), header: data[:op.HeaderLen], body: data[op.HeaderLen:]}
-	size := len(r.subject) + len(r.reply) + len(data)
-	if rest, ok := strings.CutPrefix(r.subject, directPrefix); ok {
-		r.args = strings.SplitN(rest, ".", 2)
-		if r.reply != "" && !a.lanes.add(laneKey{laneDirect, r.args[0]}, job{size, r.directGet}) {
-			a.lanes.refuse(r.status(statusTooManyRequests))
-		}
-		return
-	}
-	var key laneKey
-	if r.call, r.args = findCall(r.subject); len(r.args) > 0 {
-		key.stream = r.args[0]
-	}
-	if !a.lanes.add(key, job{size, r.execute}) {
-		r.count(true)
-		a.service.dropped.add()
-		a.lanes.refuse(pubsub.Message{Subject: r.reply, Payload: r.call.encode(nil, api.CodeTooManyRequests.Err())})
+	r := a.newRequest(op)
+	if (r.call != nil || r.reply != "") && !a.service.mode.forward(a, r.streamName(), r.kind, op) {
+		r.enqueue()
 	}
 }
 
-func (r *request) execute(*outbox) {
-	if r.account.service.running.Err() != nil {
+func (a *account) newRequest(op *wire.Op) *request {
+	data := bytes.Clone(op.Payload)
+	r := &request{account: a, subject: string(op.Subject), reply: string(op.Reply), header: data[:op.HeaderLen], body: data[op.HeaderLen:]}
+	if rest, ok := strings.CutPrefix(r.subject, directPrefix); ok {
+		r.kind, r.args = kindDirect, strings.SplitN(rest, ".", 2)
+	} else {
+		r.call, r.args = findCall(r.subject)
+		r.kind = r.call.kind()
+	}
+	return r
+}
+
+// streamName returns the stream that the subject names, or "".
+func (r *request) streamName() string {
+	if len(r.args) == 0 {
+		return ""
+	}
+	return r.args[0]
+}
+
+func (r *request) enqueue() {
+	key := laneKey{laneCalls, r.streamName()}
+	if r.call == nil {
+		key.kind = laneDirect
+	}
+	if !r.account.lanes.add(key, job{len(r.subject) + len(r.reply) + len(r.header) + len(r.body), r.run}) {
+		r.refuseOverload()
+	}
+}
+
+// refuseOverload answers a request that has found its queue full. It never blocks.
+func (r *request) refuseOverload() {
+	a := r.account
+	if r.call == nil {
+		a.lanes.refuse(r.status(statusTooManyRequests))
+		return
+	}
+	r.count(true)
+	a.service.dropped.add()
+	a.lanes.refuse(pubsub.Message{Subject: r.reply, Payload: r.call.encode(nil, api.CodeTooManyRequests.Err())})
+}
+
+func (r *request) run(out *outbox) {
+	if r.call == nil {
+		r.directGet(out)
+	} else if r.account.service.running.Err() != nil {
 		r.respond(nil, api.CodeUnavailable.Err())
 	} else if err := checkLevel(r.header); err != nil {
 		r.respond(nil, err)
-	} else if result, err := r.call.handle(r); result != nil || err != nil {
+	} else if result, err := r.account.service.mode.handle(r); result != nil || err != nil {
 		r.respond(result, err)
 	}
 }
@@ -89,8 +127,10 @@ func (r *request) respond(result any, err *api.Error) {
 		r.count(err != nil)
 		r.audit(response)
 	}
-	if r.reply != "" {
-		a.service.send(a.out, pubsub.Message{Subject: r.reply, Header: r.responseHeader, Payload: response})
+	if m := (pubsub.Message{Subject: r.reply, Header: r.responseHeader, Payload: response}); r.relay != nil {
+		r.relay(m)
+	} else if r.reply != "" {
+		a.service.send(a.out, m)
 	}
 }
 
@@ -115,9 +155,9 @@ func (r *request) isEmpty() bool {
 
 // stream returns the stream that the subject names.
 func (r *request) stream() (*stream, *api.Error) {
-	st := r.account.stream(r.args[0])
-	if st == nil {
-		return nil, api.CodeStreamNotFound.Err()
+	st := r.target
+	if st == nil || st.Config().IsRestoring() {
+		return nil, cmp.Or(r.missing, api.CodeStreamNotFound.Err())
 	}
 	st.settle()
 	return st, r.checkIdentity(st)

@@ -20,7 +20,8 @@ const (
 // maxRestores limits the restores of all accounts. Each has up to about 16 MiB of buffers, besides a large entry.
 const maxRestores = 64
 
-func restoreStream(r *request) (any, *api.Error) {
+// restoreRequest returns the body, with a prepared configuration.
+func (r *request) restoreRequest() (*api.Snapshot, *api.Error) {
 	if r.isEmpty() {
 		return nil, api.CodeBadRequest.Err()
 	}
@@ -28,37 +29,47 @@ func restoreStream(r *request) (any, *api.Error) {
 	if err := r.decode(&body); err != nil {
 		return nil, err
 	}
-	a, config := r.account, &body.Config
-	if config.Name != r.args[0] {
+	if body.Config.Name != r.args[0] {
 		return nil, api.CodeStreamNameMismatch.Err()
 	}
-	if err := a.prepareStream(config, false); err != nil {
+	return &body, r.account.prepareStream(&body.Config, false)
+}
+
+func restoreStream(r *request) (any, *api.Error) {
+	body, err := r.restoreRequest()
+	if err != nil {
 		return nil, err
 	}
+	a, config := r.account, &body.Config
 	if a.service.engine.Stream(a.name, config.Name) != nil {
 		return nil, api.CodeRestoreNameInUse.Err()
 	}
 	if err := a.checkSpace(config.Storage, max(config.MaxBytes, int64(body.State.Bytes))); err != nil {
 		return nil, err
 	}
-	restores := &a.service.restores
-	if !restores.take(a, maxRestores) {
-		return nil, api.CodeTooManyRequests.Err()
-	}
 	st, err := a.addStream(config.ForRestore(), time.Time{})
 	if err != nil {
-		restores.release(a)
 		return nil, err
 	}
-	err = a.startTransfer(func(ctx context.Context, local *pubsub.Local) {
-		defer restores.release(a)
-		st.restore(ctx, local, r, config)
-	})
-	if err != nil {
+	return nil, st.startRestore(r, config)
+}
+
+// startRestore fills a new stream in the background, or else deletes it.
+func (st *stream) startRestore(r *request, config *api.StreamConfig) *api.Error {
+	a, err := st.account, api.CodeTooManyRequests.Err()
+	if restores := &a.service.restores; restores.take(a, maxRestores) {
+		st.isFilling.Store(true)
+		err = a.startTransfer(func(ctx context.Context, local *pubsub.Local) {
+			defer restores.release(a)
+			st.restore(ctx, local, r, config)
+		})
+		if err == nil {
+			return nil
+		}
 		restores.release(a)
-		st.abandonRestore(err)
 	}
-	return nil, err
+	st.abandonRestore(err)
+	return err
 }
 
 // restore answers the request and receives the archive. Clients see the stream only when it is complete.
@@ -70,6 +81,7 @@ func (st *stream) restore(ctx context.Context, local *pubsub.Local, r *request, 
 		r.respond(nil, api.CodeRestoreSubscribeFailed.Err(subject, err))
 		return
 	}
+	st.account.service.mode.awaitInterest(st.Account())
 	r.respond(api.RestoreResponse{DeliverSubject: subject}, nil)
 	r.adviseTransfer("RESTORE_CREATE", "restore_create", map[string]any{})
 
@@ -92,10 +104,11 @@ func (st *stream) restore(ctx context.Context, local *pubsub.Local, r *request, 
 // completeRestore gives the stream its real configuration and starts it, in its lane.
 func (st *stream) completeRestore(config *api.StreamConfig) (info *api.StreamInfo, _ error) {
 	complete := func() *api.Error {
-		err := st.storeConfig(config)
+		mode := st.account.service.mode
+		err := mode.storeConfig(st, config)
 		if err == nil {
-			st.start()
-			info = st.info()
+			mode.start(st)
+			info = st.infoWithLeader()
 		}
 		return err
 	}
@@ -109,7 +122,8 @@ func (st *stream) completeRestore(config *api.StreamConfig) (info *api.StreamInf
 func (st *stream) abandonRestore(reason error) {
 	log := st.account.service.log.With("account", st.Account(), "stream", st.Name())
 	log.Warn("The restore of a stream did not finish; the partial copy is deleted", "error", reason)
-	if err := st.remove(); err != nil {
+	defer st.isFilling.Store(false)
+	if err := st.account.service.mode.remove(st); err != nil {
 		log.Error("Cannot delete the partial copy of a stream", "error", err)
 	}
 }

@@ -27,7 +27,7 @@ var (
 	ErrStarting = errors.New("the streams are starting")
 	ErrStopped  = errors.New("the streams have stopped")
 	// ErrOtherServer is wrapped by the reason of a host that leaves the streams to a peer.
-	ErrOtherServer = errors.New("only one server of a cluster can store streams so far")
+	ErrOtherServer = errors.New("shoal and nats-server cannot store streams in the same cluster")
 )
 
 // Host is the node that runs a [Service].
@@ -42,8 +42,10 @@ type Host interface {
 	Logger() *slog.Logger
 	// Accounts returns the configured accounts and the name of the system account.
 	Accounts() (list []pubsub.AccountOptions, system string)
-	// AwaitTurn is called when the store is open. It returns when no peer serves streams, or when ctx ends.
+	// AwaitTurn is called when the store is open. It returns when no nats-server has streams, or when ctx ends.
 	AwaitTurn(ctx context.Context)
+	// Mesh returns the connection to other servers, or nil if the node has no cluster port.
+	Mesh() Mesh
 }
 
 // Service serves the streams of a node. Its methods are safe for concurrent use.
@@ -52,15 +54,16 @@ type Service struct {
 	host   Host
 	log    *slog.Logger
 	opts   atomic.Pointer[Options]
+	mode   mode
 
-	engine   *streams.Engine // set before isOpen
-	isOpen   atomic.Bool
-	diskSize atomic.Int64 // the default of MaxStorage
-	started  chan struct{}
-	reloads  chan chan struct{} // holds a reload that Run has not begun; Run closes the element when done
-	purges   chan func()        // for Run
-	running  context.Context    // its cause is the reason for the stop
-	stop     context.CancelCauseFunc
+	engine     *streams.Engine // set before isOpen
+	isOpen     atomic.Bool
+	diskSize   atomic.Int64 // the default of MaxStorage
+	started    chan struct{}
+	reloads    chan chan struct{} // holds a reload that Run has not begun; Run closes the element when done
+	systemJobs chan func()        // for Run
+	running    context.Context    // its cause is the reason for the stop
+	stop       context.CancelCauseFunc
 
 	// Only Run changes the accounts. It replaces the map.
 	accounts atomic.Pointer[map[string]*account]
@@ -84,19 +87,23 @@ func New(broker *pubsub.Broker, host Host, o Options) (*Service, error) {
 		return nil, err
 	}
 	s := &Service{
-		broker:   broker,
-		host:     host,
-		log:      host.Logger(),
-		reporter: reporter{jobs: make(chan func())},
-		started:  make(chan struct{}),
-		reloads:  make(chan chan struct{}, 1),
-		purges:   make(chan func(), maxPurges),
-		dropped:  droppedRequests{some: make(chan struct{}, 1)},
-		refusers: make(map[string]*pubsub.Local),
+		broker:     broker,
+		host:       host,
+		log:        host.Logger(),
+		reporter:   reporter{jobs: make(chan func())},
+		started:    make(chan struct{}),
+		reloads:    make(chan chan struct{}, 1),
+		systemJobs: make(chan func(), maxSystemCalls),
+		dropped:    droppedRequests{some: make(chan struct{}, 1)},
+		refusers:   make(map[string]*pubsub.Local),
 	}
 	s.running, s.stop = context.WithCancelCause(context.Background())
 	s.opts.Store(o.withDefaults())
 	s.accounts.Store(&map[string]*account{})
+	s.mode = single{s}
+	if mesh := host.Mesh(); mesh != nil {
+		s.mode = newClustered(s, mesh)
+	}
 	return s, nil
 }
 
@@ -123,7 +130,7 @@ func (s *Service) run() (err error) {
 		defer dir.Close()
 		fs = dir
 	}
-	s.engine, err = streams.Open(streams.Options{
+	s.engine, err = s.mode.open(streams.Options{
 		FS:               fs,
 		Log:              s.log,
 		Batch:            o.batchLimits(),
@@ -144,7 +151,7 @@ func (s *Service) run() (err error) {
 	if s.host.AwaitTurn(s.running); s.running.Err() == nil {
 		err = s.serve()
 	}
-	err = cmp.Or(err, s.engine.Close())
+	err = cmp.Or(err, s.mode.close())
 	for _, a := range *s.accounts.Swap(&map[string]*account{}) {
 		a.close()
 	}
@@ -169,18 +176,19 @@ func (s *Service) serve() error {
 	defer s.consumers.Close()
 	s.configure()
 	s.log.Info("Streams are stored in "+s.options().StoreDir, "streams", s.engine.Usage("").Streams)
-	var reporting sync.WaitGroup
-	defer reporting.Wait()
-	reporting.Go(func() { s.reporter.run(s.running.Done()) })
-	reporting.Go(s.adviseDropped)
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { s.reporter.run(s.running.Done()) })
+	background.Go(s.adviseDropped)
+	background.Go(s.mode.run)
 	close(s.started)
 	for {
 		select {
 		case done := <-s.reloads:
 			s.configure()
 			close(done)
-		case purge := <-s.purges:
-			purge()
+		case job := <-s.systemJobs:
+			job()
 		case <-s.running.Done():
 			s.refuseIn(nil, "")
 			for _, a := range s.accountList() {
@@ -191,17 +199,21 @@ func (s *Service) serve() error {
 	}
 }
 
-// configure applies the options: it sets the limits, and starts and stops accounts.
-func (s *Service) configure() {
+// limits returns the arguments of [lifecycle.setLimits].
+func (s *Service) limits() (maxMemory, maxStorage int64, accounts map[string]api.AccountLimits) {
 	o := s.options()
-	maxStorage := int64(-1) // the engine notices a full disk
+	maxStorage = -1 // the engine notices a full disk
 	if o.MaxStorage != 0 {
 		maxStorage = max(o.MaxStorage, 0)
 	}
-	s.engine.SetLimits("", max(o.MaxMemory, 0), maxStorage)
+	return max(o.MaxMemory, 0), maxStorage, o.accountLimits(s.host.Accounts())
+}
 
+// configure applies the options: it sets the limits, and starts and stops accounts.
+func (s *Service) configure() {
 	all, system := s.host.Accounts()
-	enabled := o.accountLimits(all, system)
+	maxMemory, maxStorage, enabled := s.limits()
+	s.mode.setLimits(maxMemory, maxStorage, enabled)
 	for _, a := range s.accountList() {
 		if _, ok := enabled[a.name]; !ok {
 			a.stop()
@@ -221,7 +233,6 @@ func (s *Service) configure() {
 		if !ok {
 			continue
 		}
-		s.engine.SetLimits(name, limits.MaxMemory, limits.MaxStorage)
 		if a := s.account(name); a != nil {
 			a.configure(&configured, limits)
 		} else if err := s.startAccount(&configured, limits); err != nil {
@@ -277,22 +288,6 @@ func (s *Service) Err() error {
 	}
 }
 
-// OldestStream returns the creation time of the oldest stream, or the zero time if there is none. It reports false
-// until the store is open.
-func (s *Service) OldestStream() (created time.Time, known bool) {
-	if !s.isOpen.Load() {
-		return created, false
-	}
-	for _, account := range s.engine.Accounts() {
-		for _, st := range s.engine.Streams(account) {
-			if created.IsZero() || st.Created().Before(created) {
-				created = st.Created()
-			}
-		}
-	}
-	return created, true
-}
-
 func (s *Service) options() *Options { return s.opts.Load() }
 
 // Options returns the options in effect, with defaults. A MaxMemory or MaxStorage of 0 allows no such streams.
@@ -300,10 +295,6 @@ func (s *Service) Options() Options {
 	o := *s.options()
 	o.MaxMemory, o.MaxStorage = max(o.MaxMemory, 0), max(cmp.Or(o.MaxStorage, s.diskSize.Load()), 0)
 	return o
-}
-
-func (s *Service) cluster() *api.ClusterInfo {
-	return &api.ClusterInfo{Name: s.host.ClusterName(), Leader: s.host.Name()}
 }
 
 func (s *Service) apiStats() api.APIStats { return s.requests.stats() }

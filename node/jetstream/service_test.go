@@ -101,29 +101,6 @@ func inCluster(name string, seed *server) func(*node.Options) {
 	}
 }
 
-func TestOneServerOfClusterServes(t *testing.T) {
-	a := startServer(t, inCluster("a", nil))
-	b := startServer(t, inCluster("b", a))
-	b.waitForLog("a has JetStream enabled too")
-	c := b.connect("")
-	c.create("S", "")
-	c.ask("S.a", "", `"seq":1`)
-	c.call("STREAM.CREATE.M", `{"name":"M","mirror":{"name":"S"}}`, `"did_create":true`)
-	c.call("STREAM.INFO.S", "", `"leader":"a"…"alternates":[{"name":"S"…{"name":"M"`)
-	c.Close()
-	a.stop()
-	b.stop()
-
-	// The server with the streams wins even if it starts last.
-	b = startServer(t, inCluster("b", nil))
-	inCluster("a", b)(&a.options)
-	a.start()
-	if b.JetStream().Err() == nil {
-		t.Error("both servers serve streams")
-	}
-	a.connect("").ask("S.a", "", `"seq":2`)
-}
-
 func TestDefaultStoreDir(t *testing.T) {
 	for _, tt := range [][4]string{
 		{"/service:/other", "/state", "/home/u", "/service"},

@@ -91,8 +91,8 @@ func (st *stream) writeArchive(w *backup.Writer, state *api.StreamState, consume
 		return err
 	}
 	streams.Wait(st.Barrier) // a deleted stream reads as empty a moment before the engine forgets it
-	if st.account.service.engine.Stream(st.Account(), st.Name()) != st.Stream {
-		return errors.New("the stream was deleted")
+	if !st.isCurrent() {
+		return errors.New("the stream was deleted or has another leader")
 	}
 	return w.Close()
 }

@@ -12,6 +12,7 @@ import (
 // streamSources holds a follower for the mirror or for each source. A change replaces the list.
 type streamSources struct {
 	followers atomic.Pointer[[]*mirror.Follower]
+	isMirror  bool // belongs to the lane
 }
 
 func (s *streamSources) list() []*mirror.Follower {
@@ -46,9 +47,10 @@ func activeOrigins(config *api.StreamConfig) []*api.Source {
 
 // updateSources applies a new configuration. The stream keeps its position in a removed source, so adding the
 // source again repeats no message.
-func (st *stream) updateSources(old *api.StreamConfig) {
+func (st *stream) updateSources() {
+	config := st.Config()
 	wanted := make(map[string]*api.Source)
-	if config := st.Config(); (old.Mirror == nil) == (config.Mirror == nil) {
+	if st.sources.isMirror == (config.Mirror != nil) {
 		for _, source := range activeOrigins(config) {
 			wanted[mirror.Key(source)] = source
 		}
@@ -65,7 +67,10 @@ func (st *stream) updateSources(old *api.StreamConfig) {
 		}
 	}
 	st.sources.followers.Store(&kept)
-	st.startSources()
+	st.sources.isMirror = config.Mirror != nil
+	if !st.isShut.Load() {
+		st.startSources()
+	}
 }
 
 func (st *stream) stopSources(deleted bool) {
@@ -76,12 +81,12 @@ func (st *stream) stopSources(deleted bool) {
 	}
 }
 
-// reconnectFollowers tells the streams that copy from st that it was created or deleted. They would otherwise
-// find out only after a timeout.
-func (st *stream) reconnectFollowers() {
-	for _, other := range st.account.copyingStreams() {
+// reconnectFollowers tells the streams that copy from the named ones that those were created or deleted. They
+// would otherwise find out only after a timeout.
+func (a *account) reconnectFollowers(names ...string) {
+	for _, other := range a.copyingStreams() {
 		for _, f := range other.sources.list() {
-			if source := f.Source(); source.Name == st.Name() && source.External == nil {
+			if source := f.Source(); slices.Contains(names, source.Name) && source.External == nil {
 				f.Reconnect()
 			}
 		}
@@ -122,9 +127,9 @@ func (st *stream) alternates() []api.Alternate {
 		return nil
 	}
 	list := []api.Alternate{own}
-	for _, other := range st.account.copyingStreams() {
-		if m := other.Config().Mirror; m != nil && m.Name == own.Name && m.External == nil {
-			list = append(list, api.Alternate{Name: other.Name(), Domain: own.Domain, Cluster: own.Cluster})
+	for _, other := range s.mode.mirrors(st.account, own.Name) {
+		if other.Mirror.External == nil {
+			list = append(list, api.Alternate{Name: other.Name, Domain: own.Domain, Cluster: own.Cluster})
 		}
 	}
 	if len(list) == 1 {

@@ -1,11 +1,10 @@
 package jetstream
 
 import (
-	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
+	"shoal/node/jetstream/consumer"
 	"shoal/streams"
 	"shoal/streams/api"
 )
@@ -14,8 +13,16 @@ import (
 // clients can see it.
 type stream struct {
 	*streams.Stream
-	account *account
-	sids    map[string]string // subscription IDs by subject
+	account       *account
+	subscriptions subscriptions
+
+	// In a cluster, a stream is served for one leadership. It takes publishes at once, and other messages while it is
+	// open. isOpen and isShut change only in the intake.
+	since          time.Time
+	loaded         chan struct{} // closed when the consumers are loaded
+	isOpen, isShut atomic.Bool
+	isStopped      bool
+	isFilling      atomic.Bool // this node receives the archive for a restore
 
 	// unacked counts the publishes that get no acknowledgement. settled is the count up to which they are applied.
 	unacked, settled atomic.Uint64
@@ -25,38 +32,37 @@ type stream struct {
 	sources   streamSources
 }
 
-// start makes a new stream available to clients.
-func (st *stream) start() {
-	st.serve()
-	st.reconnectFollowers()
-	st.startSources()
-	st.adviseAction("CREATED", "create")
+// open lets requests and acknowledgements in, unless the stream is shut.
+func (st *stream) open() { st.account.intake.with(func() { st.isOpen.Store(!st.isShut.Load()) }) }
+
+// shut lets no further request or acknowledgement in. The earlier ones are in their queues.
+func (st *stream) shut() {
+	st.account.intake.with(func() {
+		st.isShut.Store(true)
+		st.isOpen.Store(false)
+	})
 }
 
-func (st *stream) serve() {
-	st.startConsumers()
-	st.account.setStream(st.Name(), st)
-	st.listen(st.Config().Subjects)
+// stop ends the sources and the consumers, once.
+func (st *stream) stop(reason consumer.Ending) {
+	if st.isStopped {
+		return
+	}
+	st.isStopped = true
+	st.stopSources(reason == consumer.Deleted)
+	for _, c := range st.allConsumers() {
+		st.consumers.remove(c)
+		c.Close(reason)
+	}
+	if reason == consumer.Deleted && !st.Config().IsRestoring() {
+		st.adviseAction("DELETED", "delete")
+	}
 }
 
-// listen subscribes to exactly the given subjects. It unsubscribes first, so that no message is stored twice.
-func (st *stream) listen(list []string) {
-	sids := make(map[string]string, len(list))
-	for _, subject := range list {
-		sids[subject] = st.sids[subject]
-	}
-	for subject, sid := range st.sids {
-		if sids[subject] == "" {
-			st.account.intake.unsubscribe(sid)
-		}
-	}
-	for subject, sid := range sids {
-		if sid == "" {
-			sids[subject] = st.account.intake.subscribe(subject, st)
-		}
-	}
-	st.sids = sids
-}
+func (st *stream) isReplicated() bool { return st.Replica().Group() > streams.FileGroup }
+
+// isCurrent reports whether the replica still has the stream under this handle.
+func (st *stream) isCurrent() bool { return st.Replica().Stream(st.Account(), st.Name()) == st.Stream }
 
 // update replaces the configuration with a prepared one.
 func (st *stream) update(config *api.StreamConfig) *api.Error {
@@ -74,29 +80,11 @@ func (st *stream) update(config *api.StreamConfig) *api.Error {
 			return err
 		}
 	}
-	if err := st.storeConfig(config); err != nil {
+	if err := st.account.service.mode.storeConfig(st, config); err != nil {
 		return err
 	}
-	st.updateSources(old)
+	st.updateSources()
 	st.adviseAction("UPDATED", "modify")
-	return nil
-}
-
-// remove deletes the stream, whether or not it has started.
-func (st *stream) remove() *api.Error {
-	subscribed := slices.Collect(maps.Keys(st.sids))
-	st.listen(nil)
-	if result := streams.Wait(st.Delete); result.Err != nil {
-		st.listen(subscribed)
-		return result.Err
-	}
-	if st.account.stream(st.Name()) == st {
-		st.account.setStream(st.Name(), nil)
-		st.stopSources(true)
-		st.reconnectFollowers()
-		st.stopConsumers(true)
-		st.adviseAction("DELETED", "delete")
-	}
 	return nil
 }
 
@@ -116,10 +104,21 @@ func (st *stream) info() *api.StreamInfo {
 		Created:   st.Created().UTC(),
 		State:     st.State(),
 		Domain:    s.options().Domain,
-		Cluster:   s.cluster(),
+		Cluster:   s.mode.replicas(st.account, st.Name()),
 		Timestamp: time.Now().UTC(),
 	}
-	info.State.Consumers = st.consumerCount()
+	if info.State.Consumers = st.consumerCount(); !st.isOpen.Load() {
+		info.State.Consumers = len(st.storedConsumers())
+	}
 	info.Mirror, info.Sources = st.sourceInfos()
+	return info
+}
+
+// infoWithLeader is info, but names a leader even on a single node.
+func (st *stream) infoWithLeader() *api.StreamInfo {
+	info := st.info()
+	if info.Cluster == nil {
+		info.Cluster = &api.ClusterInfo{Leader: st.account.service.host.Name()}
+	}
 	return info
 }

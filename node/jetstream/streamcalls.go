@@ -57,14 +57,19 @@ func createStream(r *request) (any, *api.Error) {
 		if st, err = r.account.addStream(config, time.Time{}); err != nil {
 			return nil, err
 		}
-		st.start()
+		r.account.service.mode.start(st)
 	}
+	return st.created(true), nil
+}
+
+// created returns the response to STREAM.CREATE.
+func (st *stream) created(isNew bool) any {
 	info := st.info()
-	info.Domain, info.Cluster = "", nil
+	info.Domain = ""
 	return struct {
 		*api.StreamInfo
-		DidCreate bool `json:"did_create"`
-	}{info, true}, nil
+		DidCreate bool `json:"did_create,omitempty"`
+	}{info, isNew}
 }
 
 func updateStream(r *request) (any, *api.Error) {
@@ -79,9 +84,7 @@ func updateStream(r *request) (any, *api.Error) {
 	if err := st.update(config); err != nil {
 		return nil, err
 	}
-	info := st.info()
-	info.Cluster = nil
-	return info, nil
+	return st.info(), nil
 }
 
 func deleteStream(r *request) (any, *api.Error) {
@@ -92,7 +95,7 @@ func deleteStream(r *request) (any, *api.Error) {
 	if err != nil {
 		return nil, err
 	}
-	return success{true}, st.remove()
+	return success{true}, r.account.service.mode.remove(st)
 }
 
 func streamInfo(r *request) (any, *api.Error) {
@@ -107,7 +110,7 @@ func streamInfo(r *request) (any, *api.Error) {
 	info := struct {
 		api.Page
 		*api.StreamInfo
-	}{StreamInfo: st.info()}
+	}{StreamInfo: st.infoWithLeader()}
 	info.Alternates = st.alternates()
 	if body.DeletedDetails {
 		var err error
@@ -131,20 +134,20 @@ func streamInfo(r *request) (any, *api.Error) {
 }
 
 // selectStreams returns the page of streams that the body asks for.
-func (r *request) selectStreams(limit int) ([]*stream, api.Page, *api.Error) {
+func selectStreams[T any](r *request, all []T, config func(T) *api.StreamConfig, limit int) ([]T, api.Page, *api.Error) {
 	var body api.ListRequest
 	if err := r.decodeOptional(&body); err != nil {
 		return nil, api.Page{}, err
 	}
-	list := slices.DeleteFunc(r.account.streamList(), func(st *stream) bool {
-		return body.Subject != "" && !api.Overlap(st.Config().Subjects, body.Subject)
+	list := slices.DeleteFunc(all, func(st T) bool {
+		return body.Subject != "" && !api.Overlap(config(st).Subjects, body.Subject)
 	})
 	list, p := page(list, body.Offset, limit)
 	return list, p, nil
 }
 
 func streamNames(r *request) (any, *api.Error) {
-	list, p, err := r.selectStreams(maxNames)
+	list, p, err := selectStreams(r, r.account.streamList(), (*stream).Config, maxNames)
 	var names []string
 	for _, st := range list {
 		names = append(names, st.Name())
@@ -153,14 +156,19 @@ func streamNames(r *request) (any, *api.Error) {
 }
 
 func listStreams(r *request) (any, *api.Error) {
-	list, p, err := r.selectStreams(maxInfos)
+	list, p, err := selectStreams(r, r.account.streamList(), (*stream).Config, maxInfos)
 	infos := make([]*api.StreamInfo, len(list))
 	for i, st := range list {
-		st.settle()
-		infos[i] = st.info()
-		infos[i].Config, infos[i].Cluster = *st.Config(), nil
+		infos[i] = st.listEntry()
 	}
 	return streamPage[*api.StreamInfo]{p, infos}, err
+}
+
+func (st *stream) listEntry() *api.StreamInfo {
+	st.settle()
+	info := st.info()
+	info.Config = *st.Config()
+	return info
 }
 
 func purgeStream(r *request) (any, *api.Error) {
@@ -211,6 +219,8 @@ func getMessage(r *request) (any, *api.Error) {
 	}
 	m, err := st.find(&body)
 	switch {
+	case err != nil && !st.isCurrent():
+		return nil, api.CodeUnavailable.Err()
 	case errors.Is(err, streams.ErrNoMessage):
 		return nil, api.CodeNoMessage.Err()
 	case err != nil:

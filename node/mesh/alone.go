@@ -118,6 +118,14 @@ func (a *alone) lastFailure(m *Mesh) (setting, why string) {
 	return "", ""
 }
 
+// ExpectsPeers reports whether a seed or a configured route may lead to another server. The mesh must have started.
+func (m *Mesh) ExpectsPeers() bool {
+	if c := m.members.cluster.Load(); c != nil && len(m.options().Cluster.Join) > 0 && !c.IsOwnSeed() {
+		return true
+	}
+	return slices.ContainsFunc(m.targets.all(), func(t target) bool { return t.configured && t.state != targetSelf })
+}
+
 // Alone returns why the server reaches none of its configured peers, or "" if it is not alone.
 func (m *Mesh) Alone() string {
 	if why := m.members.alone.reason.Load(); why != nil {

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -120,25 +119,6 @@ func TestHealthOfTheStore(t *testing.T) {
 	w.wantStatus("/healthz?js-server-only=1", 200, "ok")
 	w.wantStatus("/jsz", 200, `"disabled": true`)
 	w.wantStatus("/metrics", 200, "shoal_streams_available 0")
-}
-
-// TestStreamsOfAPeer opens the page of streams on a server that has left the streams to its peer.
-func TestStreamsOfAPeer(t *testing.T) {
-	a, _, _ := startStreams(t, peerOptions("a"))
-	New(a)
-	o := peerOptions("b", a)
-	o.JetStream = jetstream.Options{Enabled: true, FS: disktest.New(2).FS()}
-	b := startNode(t, o)
-	b.eventually("b gives way", func() bool { return len(b.node.Warnings()) > 0 && b.node.JetStream().Err() != jetstream.ErrStarting })
-	b.wantStatus("/healthz", 200, "ok")
-	var views []any
-	if err := json.Unmarshal(get(b.handler(), "GET", "/dashboard/streams.json?filter=s+c").Body.Bytes(), &views); err != nil {
-		t.Fatal(err)
-	}
-	b.want(map[string]any{"v": views}, map[string]any{
-		"v.0.server": "a", "v.0.totals.consumers": 2, "v.0.streams": nil, "v.0.consumers.0.consumer": "C", "v.0.consumers.0.pending": 2,
-		"v.1.server": "b", "v.1.totals": nil,
-	})
 }
 
 func TestConsumerStates(t *testing.T) {

@@ -255,7 +255,7 @@ func (l *Local) Request(ctx context.Context, m Message) (*Message, error) {
 }
 
 // HasInterest reports whether another client, or a peer, would get a message on subject. A reply to a request
-// from another account always counts.
+// from another account always counts, and [EntryQueue] never does.
 func (l *Local) HasInterest(subject string) bool {
 	a := l.session.account.Load()
 	if strings.HasPrefix(subject, a.replies.Prefix()) {
@@ -263,7 +263,7 @@ func (l *Local) HasInterest(subject string) bool {
 	}
 	var r subjects.Result[*subscription]
 	a.index.Match([]byte(subject), &r)
-	isOther := func(s *subscription) bool { return s.session != &l.session }
+	isOther := func(s *subscription) bool { return s.session != &l.session && s.queue != EntryQueue }
 	return slices.ContainsFunc(r.Plain, isOther) ||
 		slices.ContainsFunc(r.Queues, func(q subjects.Group[*subscription]) bool { return slices.ContainsFunc(q.Members, isOther) })
 }

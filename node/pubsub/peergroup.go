@@ -8,6 +8,9 @@ import (
 
 // resolveQueue fills in a queue group of an entry.
 func (c *cache) resolveQueue(e *entry, subject []byte, found *subjects.Group[*subscription], admitted bool) {
+	if found.Name == EntryQueue && c.resolveEntry(e, subject, found.Members, admitted) {
+		return
+	}
 	q := queueGroup{name: found.Name}
 	for _, s := range found.Members {
 		if c.isExcluded(s, subject) {

@@ -100,6 +100,9 @@ func (p *publisher) addQueueName(member *group) {
 // reached their limit.
 func (q *queueGroup) pick() *group {
 	if q.remote {
+		if q.name == EntryQueue {
+			return q.pickOldest()
+		}
 		return q.pickWeighted()
 	}
 	n := len(q.members)

@@ -63,6 +63,8 @@ type ServerLimits struct {
 type Limits struct {
 	Server  ServerLimits
 	Account AccountLimits
+	// Clustered allows more than one replica.
+	Clustered bool
 }
 
 const defaultMaxConsumers = 1000

@@ -29,7 +29,7 @@ func (c *StreamConfig) ForRestore() *StreamConfig {
 	return &StreamConfig{
 		Name: c.Name, Subjects: c.Subjects, Storage: c.Storage, Replicas: c.Replicas, Retention: c.Retention,
 		DuplicateWindow: c.DuplicateWindow, AllowMsgTTL: c.AllowMsgTTL, AllowMsgSchedules: c.AllowMsgSchedules,
-		Metadata: map[string]string{keyRestoring: "true"},
+		Placement: c.Placement, Metadata: map[string]string{keyRestoring: "true"},
 	}
 }
 

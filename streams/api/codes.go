@@ -91,6 +91,7 @@ const (
 	CodeMoveAndScale                 Code = 10123
 	CodeMoveInProgress               Code = 10124
 	CodeMaxBatchTooLarge             Code = 10125
+	CodeReplicasExceedStream         Code = 10126
 	CodeConsumerNameSeparators       Code = 10127
 	CodeStreamNameSeparators         Code = 10128
 	CodeNoMove                       Code = 10129
@@ -98,6 +99,7 @@ const (
 	CodeFilterMismatch               Code = 10131
 	CodeConsumerNamesDiffer          Code = 10132
 	CodeReplicasNegative             Code = 10133
+	CodeReplicasMustMatch            Code = 10134
 	CodeConsumerMetadataTooLarge     Code = 10135
 	CodeBothFilters                  Code = 10136
 	CodeFiltersInSubject             Code = 10137

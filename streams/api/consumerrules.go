@@ -32,8 +32,10 @@ func (c *ConsumerConfig) Prepare(stream *StreamConfig, limits Limits, pedantic b
 	r.refuse(len(name) > maxName, CodeConsumerCreateFailed, "error creating store for consumer")
 	r.refuse(len(c.Description) > maxDescription, CodeConsumerDescriptionTooLong, maxDescription)
 	r.refuse(metadataSize(c.Metadata) > maxMetadata, CodeConsumerMetadataTooLarge, "128KB")
-	r.refuse(c.Replicas > 1, CodeReplicasNotSupported)
+	r.refuse(c.Replicas > 1 && !limits.Clustered, CodeReplicasNotSupported)
 	r.refuse(c.Replicas < 0, CodeReplicasNegative)
+	r.refuse(c.Replicas > max(stream.Replicas, 1), CodeReplicasExceedStream)
+	r.refuse(c.Replicas > 0 && c.Replicas < stream.Replicas && stream.Retention != RetentionLimits, CodeReplicasMustMatch)
 	c.checkAcks(r)
 	if c.isPush() {
 		c.checkPush(r, stream)

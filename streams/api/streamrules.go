@@ -49,7 +49,7 @@ func (c *StreamConfig) Prepare(limits Limits, pedantic bool) *Error {
 			c.Placement = nil
 		}
 	}
-	r.refuse(c.Replicas > 1, CodeReplicasNotSupported)
+	r.refuse(c.Replicas > 1 && !limits.Clustered, CodeReplicasNotSupported)
 
 	maxBytes := limits.Account.StorageMaxStreamBytes
 	if c.Storage == StorageMemory {
@@ -169,6 +169,9 @@ func (c *StreamConfig) CheckCreate() *Error {
 
 // CheckUpdate returns an error if the prepared configuration c may not replace old.
 func (c *StreamConfig) CheckUpdate(old *StreamConfig) *Error {
+	if old.IsRestoring() {
+		return nil
+	}
 	const cannot = "stream configuration update can not "
 	var r rules
 	r.invalid(c.Storage != old.Storage, cannot+"change storage type")

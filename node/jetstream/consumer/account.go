@@ -8,12 +8,15 @@ import (
 	"sync/atomic"
 
 	"shoal/node/pubsub"
+	"shoal/streams/api"
 )
 
 // Host connects the consumers of an account to the API. Its methods must not wait for a consumer or for the disk.
 type Host interface {
 	// Domain returns the domain, and whether reply subjects name it and the account.
 	Domain() (name string, inReplies bool)
+	// Replicas describes the nodes of a stream, or returns nil outside of a cluster.
+	Replicas(stream string) *api.ClusterInfo
 	// Send publishes messages for a goroutine of the engine.
 	Send(...pubsub.Message)
 	// Event publishes an advisory or a metric. It calls fields only if the subject has a subscriber.

@@ -25,5 +25,7 @@
 //   - The last attempt that max_deliver permits is synced before it is made (lastattempt.go). It counts even if the
 //     node crashes or the subscriber leaves in between.
 //   - Delivery waits for a slow client, with or without flow control, unless the subject has a faster subscriber.
-//   - A damaged message stops its consumer. It is never skipped.
+//   - A damaged message stops its consumer. It is never skipped, and the consumer goes on when it is healed.
+//   - A new leader continues at the committed position. It neither executes nor confirms the acknowledgement of a
+//     later delivery, and delivers that message again.
 package consumer

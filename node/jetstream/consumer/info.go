@@ -36,7 +36,10 @@ func (c *Consumer) Info() *api.ConsumerInfo {
 }
 
 func (c *Consumer) newInfo() *api.ConsumerInfo {
-	return &api.ConsumerInfo{Stream: c.stream.Name(), Name: c.name, Created: c.created.UTC(), Config: c.Config().Reported(), Timestamp: time.Now().UTC()}
+	return &api.ConsumerInfo{
+		Stream: c.stream.Name(), Name: c.name, Created: c.created.UTC(), Config: c.Config().Reported(),
+		Cluster: c.account.host.Replicas(c.stream.Name()), Timestamp: time.Now().UTC(),
+	}
 }
 
 func (t *turn) describe(info *api.ConsumerInfo) {

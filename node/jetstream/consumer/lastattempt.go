@@ -27,7 +27,7 @@ type heldBatch struct {
 // isLastAttempt reports whether the delivery with the given count must be committed first.
 func (t *turn) isLastAttempt(deliveries uint64) bool {
 	c := t.config
-	return c.MaxDeliver > 0 && deliveries >= uint64(c.MaxDeliver) && c.AckPolicy != api.AckNone && t.stored && !c.MemoryStorage
+	return c.MaxDeliver > 0 && deliveries >= uint64(c.MaxDeliver) && c.AckPolicy != api.AckNone && t.stored && (!c.MemoryStorage || t.stream.Config().Replicas > 1)
 }
 
 // emitMessage sends or holds the delivery that [turn.send] has prepared. It reports false if no subscriber takes it.

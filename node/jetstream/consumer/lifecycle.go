@@ -18,7 +18,8 @@ func (a *Account) Load(s *streams.Stream, from streams.Consumer) (*Consumer, err
 }
 
 // Create returns a new consumer with a prepared configuration. It delivers nothing until Start. A consumer that
-// neither survives a restart nor affects the retention is not stored, so a watch of a bucket needs no sync.
+// neither survives a restart nor affects the retention is not stored, so a watch of a bucket needs no sync. A
+// replicated stream stores all consumers for its next leader.
 func (a *Account) Create(s *streams.Stream, from streams.Consumer) (*Consumer, *api.Error) {
 	c, err := a.open(s, from, false)
 	if err != nil {
@@ -27,9 +28,9 @@ func (a *Account) Create(s *streams.Stream, from streams.Consumer) (*Consumer, *
 	if from.Position.LastPerSubjectUpTo > 0 && from.Position.Delivered.Consumer == 0 {
 		c.do((*turn).skipToFirst)
 	}
-	if !from.Config.MemoryStorage && !from.Config.Direct || s.Config().Retention != api.RetentionLimits {
+	if !from.Config.MemoryStorage && !from.Config.Direct || s.Config().Retention != api.RetentionLimits || s.Replica().Group() > streams.FileGroup {
 		if err := c.Store(); err != nil {
-			c.Close(false)
+			c.Close(Shutdown)
 			return nil, err
 		}
 	}
@@ -249,23 +250,23 @@ func (c *Consumer) Delete() *api.Error {
 	})
 }
 
-// Close ends the waiting requests and releases the consumer. deleted is false if the node only stops serving it.
-func (c *Consumer) Close(deleted bool) {
+// Close ends the waiting requests and releases the consumer.
+func (c *Consumer) Close(reason Ending) {
 	c.suspend()
 	c.do(func(t *turn) {
 		t.held = nil // its commit has failed
 		for _, r := range t.pull.waiting {
 			t.refund(r)
-			if deleted {
-				t.sendStatus(r.reply, status(statusDeleted))
+			if reason == Deleted {
+				t.sendStatus(r.reply, status(string(reason)))
 			} else {
-				t.sendStatus(r.reply, r.ending(statusShutdown))
+				t.sendStatus(r.reply, r.ending(string(reason)))
 			}
 		}
 		if t.push != nil {
 			t.account.unwatch(t.config.DeliverSubject, c)
 		}
-		if deleted {
+		if reason == Deleted {
 			t.advise("DELETED", "consumer_action", fields{"action": "delete"})
 		}
 		if t.timer != nil {

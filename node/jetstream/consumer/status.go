@@ -18,11 +18,19 @@ const (
 	statusBatchCompleted  = "409 Batch Completed"
 	statusTooLarge        = "409 Message Size Exceeds MaxBytes"
 	statusExceeded        = "409 Exceeded "
-	statusDeleted         = "409 Consumer Deleted"
-	statusShutdown        = "409 Server Shutdown"
 	statusPushBased       = "409 Consumer is push based"
 	statusPinMismatch     = "423 Nats-Pin-Id mismatch"
 	statusWrongPin        = "423 Nats-Wrong-Pin-Id"
+)
+
+// Ending is a reason to close a consumer, as the status line that its waiting requests get.
+type Ending string
+
+// Clients repeat their requests unless the consumer is deleted.
+const (
+	Deleted      Ending = "409 Consumer Deleted"
+	Shutdown     Ending = "409 Server Shutdown"
+	LeaderChange Ending = "409 Leadership Change"
 )
 
 const (

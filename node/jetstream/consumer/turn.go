@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"sync"
@@ -149,7 +150,7 @@ const retryInterval = time.Second
 // checkRead reports whether a read has succeeded. Otherwise it logs the first error in a row, and schedules a retry.
 func (t *turn) checkRead(err error) bool {
 	if err != nil {
-		if !t.failing {
+		if !t.failing && !errors.Is(err, streams.ErrClosed) { // the consumer is about to be closed
 			t.account.pool.log.Error("A consumer cannot read its next message and waits",
 				"account", t.account.name, "stream", t.stream.Name(), "consumer", t.name, "error", err)
 		}

@@ -1,0 +1,97 @@
+package jetstream_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const replicated = `,"num_replicas":3,"allow_direct":true`
+
+func TestClusterAnswersOnEachNode(t *testing.T) {
+	t.Parallel()
+	list := startCluster(t)
+	c := list[3].join("A")
+	c.create("S", replicated)
+	c.create("O", `,"allow_direct":true`)
+	for i, s := range list {
+		c, text := s.join("A"), fmt.Sprint("text", i)
+		for _, name := range []string{"S", "O"} {
+			c.store(name+".a", text, i+1)
+			c.call("DIRECT.GET."+name+"."+name+".a", "", text)
+			c.ask("$JS.d.API.STREAM.MSG.GET."+name, `{"last_by_subj":">"}`, fmt.Sprintf(`"seq":%d`, i+1))
+			s.join("B").ask("a.STREAM.INFO."+name, "", fmt.Sprintf(`"messages":%d…"cluster":{"name":"c"`, i+1))
+		}
+		c.call("STREAM.NAMES", "", `["O","S"]`)
+		c.call("STREAM.LIST", "", `"name":"O"…"leader"…"name":"S"…"replicas"`)
+		c.call("CONSUMER.MSG.NEXT.S.none", "", "Status=503")
+		c.call("DIRECT.GET.none", `{"seq":1}`, "Status=503")
+
+		for range 2 { // without waiting for the responses
+			c.call("STREAM.CREATE.T", `{"name":"T"}`)
+			c.call("STREAM.INFO.T", "")
+			c.call("STREAM.DELETE.T", "")
+			c.call("STREAM.INFO.T", "")
+		}
+		got := ""
+		for range 8 { // they may come from different nodes
+			got += c.next()
+		}
+		for text, want := range map[string]int{"did_create": 2, `"state"`: 4, "success": 2, "10059": 2} {
+			if strings.Count(got, text) != want {
+				t.Errorf("want %s %d times in %s", text, want, got)
+			}
+		}
+	}
+
+	c.call("CONSUMER.CREATE.S.C", `{"stream_name":"S","config":{"durable_name":"C"}}`, `"num_pending":4…"replicas"`)
+	c.call("INFO", "", `"streams":2,"consumers":1`)
+	c.call("STREAM.CREATE.M", `{"name":"M","num_replicas":3,"mirror":{"name":"S"}}`, `"mirror_direct":true`)
+	c.await("STREAM.INFO.M", `"messages":4`)
+	c.call("STREAM.INFO.S", "", `"alternates":[{"name":"S"…{"name":"M"`)
+	request, archive, _ := c.snapshot("S", nil)
+	c.call("STREAM.DELETE.S", "", "success")
+	c.call("DIRECT.GET.S", `{"seq":1}`, "Nats-Stream=M …text0")
+	last := c.upload("S", request, archive)
+	c.call("STREAM.INFO.S", "", "10059")
+	c.ask(last, "", `"messages":4…"consumer_count":1`)
+	c.store("S.a", "", 5)
+	c.await("STREAM.INFO.M", `"messages":5`)
+
+	system, events := list[3].join("$SYS"), list[0].watch("$SYS", "$JS.EVENT.ADVISORY.DOMAIN.>")
+	system.call("META.LEADER.STEPDOWN", "", "success")
+	events.want("domain_leader_elected")
+	system.call("SERVER.REMOVE", `{"peer":"none"}`, "10044")
+	system.call("ACCOUNT.PURGE.A", "", "initiated")
+	c.call("STREAM.NAMES", "", `"total":0`)
+}
+
+func TestFailedLeaders(t *testing.T) {
+	t.Parallel()
+	list := startCluster(t)
+	c := list[3].join("A")
+	c.create("S", replicated)
+	c.call("CONSUMER.CREATE.S.C", `{"stream_name":"S","config":{"durable_name":"C","ack_policy":"explicit"}}`, "created")
+	c.store("S.a", "first", 1)
+	c.call("CONSUMER.MSG.NEXT.S.C", "", "first")
+	c.ask(ackSubject(1), "", "")
+
+	leader, others := list.leaderOf(c, "S")
+	c = others[0].join("A")
+	elected, lost := others[0].watch("A", "$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.S"), others[0].watch("A", "$JS.EVENT.ADVISORY.*.QUORUM_LOST.>")
+	leader.disk.Kill()
+	leader.stop()
+	elected.want(`"leader":`)
+	c.store("S.a", "second", 2)
+	c.send(ackSubject(2), "", "") // for a delivery that this leader does not know
+	check(t, c.Flush())
+	others[0].join("A").call("CONSUMER.MSG.NEXT.S.C", "", "second")
+	c.call("DIRECT.GET.S", `{"seq":2}`, "second")
+
+	others[1].stop()
+	c.call("CONSUMER.INFO.S.C", "")
+	lost.want("stream_quorum_lost", "consumer_quorum_lost")
+	c.want("10008")
+	c.ask("S.a", "", "Status=503")
+	c.call("DIRECT.GET.S", `{"seq":2}`, "second")
+}
