@@ -160,7 +160,9 @@ func (p *Planner) place(account string, config *api.StreamConfig, exclude NodeID
 	s, name := p.newSearch(config.Storage, config.Placement, reservation(config)), Name{account, config.Name}
 	s.exclude = exclude
 	if old := p.Stream(name); old != nil {
-		s.current = p.NodesOf(old.Home)
+		for _, home := range old.Homes() {
+			s.current = append(s.current, p.NodesOf(home)...)
+		}
 	}
 	nodes := s.candidates()
 	if config.Replicas > 1 {

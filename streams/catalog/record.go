@@ -15,9 +15,10 @@ const (
 	Account = "$CATALOG streams"
 	// GroupID is the group that replicates the catalog. Lower IDs are local groups.
 	GroupID = 2
+	// MaxVoters limits the voters of any group.
+	MaxVoters = 5
 
-	maxReplicas = 5
-	maxSerial   = 1<<16 - 1
+	maxSerial = 1<<16 - 1
 )
 
 type (
@@ -217,7 +218,7 @@ func decode(data []byte) (r Record, err error) {
 		err = errors.New("invalid node")
 	case g != nil && (g.ID < GroupID || len(g.Voters) == 0 || len(g.Founders) == 0):
 		err = errors.New("invalid group")
-	case s != nil && (s.Config == nil || s.Config.Replicas < 1 || s.Config.Replicas > maxReplicas):
+	case s != nil && (s.Config == nil || s.Config.Replicas < 1 || s.Config.Replicas > MaxVoters):
 		err = errors.New("invalid stream")
 	case s != nil && ((s.Target == nil) != (s.Origin == nil) || s.Target != nil && *s.Target == s.Home):
 		err = errors.New("invalid move")

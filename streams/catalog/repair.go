@@ -125,7 +125,7 @@ func (p *Planner) repairCatalog(g *Group) *Step {
 			}
 		}
 	}
-	if len(g.Voters) < maxReplicas {
+	if len(g.Voters) < MaxVoters {
 		if node := p.nextVoter(g, 0); node != 0 {
 			return p.replace(g, 0, node, "")
 		}

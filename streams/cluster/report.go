@@ -156,10 +156,13 @@ func (c *Cluster) Health() error {
 		return err
 	}
 	return fromView(c, func(v *catalog.View) error {
-		if g := v.Groups[catalog.GroupID]; g == nil || g.MemberOn(c.ID()) == 0 {
+		if g := v.Groups[catalog.GroupID]; g == nil || g.MemberOn(c.ID()) == 0 || c.giveWay(v) != nil {
 			return errNoCatalog
 		}
 		for _, g := range v.SortedGroups() {
+			if c.isAboutToVote(v, g) {
+				return fmt.Errorf("stream group %s: its members are changing for this node", g.Name())
+			}
 			if m := g.MemberOn(c.ID()); m != 0 && (g.ID == catalog.GroupID || v.Count(catalog.Home{Group: g.ID}) > 0) {
 				if err := c.checkReplica(g, m); err != nil {
 					return fmt.Errorf("stream group %s: %w", g.Name(), err)
@@ -184,4 +187,17 @@ func (c *Cluster) checkReplica(g *catalog.Group, m streams.MemberID) error {
 		return errors.New("the replica is catching up")
 	}
 	return nil
+}
+
+// isAboutToVote reports whether a group still counts on this server's lost store, or lacks its vote.
+func (c *Cluster) isAboutToVote(v *catalog.View, g *catalog.Group) bool {
+	census, n := c.census(), v.Nodes[c.ID()]
+	leader := census.leaders[g.ID]
+	if leader == nil || n == nil || n.Removed {
+		return false
+	}
+	isLostStore := func(m streams.MemberID) bool {
+		return census.members[streams.NodeOf(m)] == nil && v.NodeName(streams.NodeOf(m)) == n.Name
+	}
+	return slices.ContainsFunc(leader.Voters, isLostStore) || len(g.Voters) < catalog.MaxVoters && slices.Contains(g.Learners, g.MemberOn(n.ID))
 }
