@@ -66,8 +66,12 @@ func (v *View) admit(s *Stream, size int64, limits api.AccountLimits) *api.Error
 	if limit := ByteLimit(limits, storage); size > 0 && limit >= 0 && size > limit-a.charged[storage] {
 		return errNoSpace(storage)
 	}
-	for name, other := range a.streams {
-		if api.Overlap(s.Config.Subjects, other.Config.Subjects...) && name != s.Config.Name {
+	similar := map[string]bool{}
+	for _, subject := range s.Config.Subjects {
+		a.subjects.collect(subject, similar)
+	}
+	for name := range similar {
+		if name != s.Config.Name && api.Overlap(s.Config.Subjects, a.streams[name].Config.Subjects...) {
 			return api.CodeSubjectsOverlap.Err()
 		}
 	}

@@ -34,6 +34,7 @@ type View struct {
 
 type account struct {
 	streams  map[string]*Stream
+	subjects *subjectTree
 	reserved [2]int64 // sum of max_bytes, by api.Storage
 	charged  [2]int64 // the same, times replicas
 }
@@ -172,6 +173,9 @@ func (v *View) indexStream(s *Stream, add bool) {
 	size := int64(sign) * reservation(s.Config)
 	a := v.account(s.Account)
 	set(a.streams, s.Config.Name, s, add)
+	for _, subject := range s.Config.Subjects {
+		a.subjects.update(subject, 0, s.Config.Name, add)
+	}
 	a.reserved[s.Config.Storage] += size
 	a.charged[s.Config.Storage] += size * int64(s.Config.Replicas)
 	set(v.accounts, s.Account, a, len(a.streams) > 0)
@@ -192,7 +196,7 @@ func (v *View) account(name string) *account {
 	if a := v.accounts[name]; a != nil {
 		return a
 	}
-	return &account{streams: map[string]*Stream{}}
+	return &account{streams: map[string]*Stream{}, subjects: newSubjectTree()}
 }
 
 func (v *View) contents(home Home) contents {

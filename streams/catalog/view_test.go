@@ -113,3 +113,25 @@ func FuzzApply(f *testing.F) {
 		w.Create("A", config("U", 2, 1), time.Time{}, api.Unlimited())
 	})
 }
+
+func TestSubjectTreeMissesNoOverlap(t *testing.T) {
+	patterns := []string{">"}
+	for _, prefix := range []string{"", "a.", "*.", "b.*.", "a.a.a.a.", "a.a.*.a.a.", "a.a.a.a.a.a."} {
+		for _, end := range []string{"a", "b", "*", "a.a", "a.>", "*.>", "*.b"} {
+			patterns = append(patterns, prefix+end)
+		}
+	}
+	tree := newSubjectTree()
+	for _, p := range patterns {
+		tree.update(p, 0, p, true)
+	}
+	for _, p := range patterns {
+		found := map[string]bool{}
+		tree.collect(p, found)
+		for _, other := range patterns {
+			if api.Overlap([]string{p}, other) && !found[other] {
+				t.Errorf("%s does not find %s", p, other)
+			}
+		}
+	}
+}

@@ -192,12 +192,12 @@ func (c *Cluster) checkReplica(g *catalog.Group, m streams.MemberID) error {
 // isAboutToVote reports whether a group still counts on this server's lost store, or lacks its vote.
 func (c *Cluster) isAboutToVote(v *catalog.View, g *catalog.Group) bool {
 	census, n := c.census(), v.Nodes[c.ID()]
-	leader := census.leaders[g.ID]
-	if leader == nil || n == nil || n.Removed {
-		return false
+	if n == nil || n.Removed || 2*census.countOnline(v.NodesOf(catalog.Home{Group: g.ID})) <= len(g.Voters) {
+		return false // no change is coming
 	}
 	isLostStore := func(m streams.MemberID) bool {
 		return census.members[streams.NodeOf(m)] == nil && v.NodeName(streams.NodeOf(m)) == n.Name
 	}
-	return slices.ContainsFunc(leader.Voters, isLostStore) || len(g.Voters) < catalog.MaxVoters && slices.Contains(g.Learners, g.MemberOn(n.ID))
+	return slices.ContainsFunc(g.Voters, isLostStore) || isLostStore(g.Leaving) ||
+		len(g.Voters) < catalog.MaxVoters && slices.Contains(g.Learners, g.MemberOn(n.ID))
 }
