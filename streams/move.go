@@ -94,9 +94,8 @@ type Export struct {
 
 // Piece is a part of an export.
 type Piece struct {
-	Data     []byte
-	EndsPass bool // the next piece begins with what changed during this pass over the stream
-	Complete bool // the stream is frozen, and this piece makes the copy equal to it
+	Data []byte
+	state.PieceInfo
 }
 
 // Export starts an export, which the caller must close. Each export of a stream needs a higher number than the last.
@@ -113,7 +112,7 @@ func (e *Export) Next(prefix []byte, size int) (Piece, error) {
 	if err := e.stream.machine.read(&p.Batch, func() error { return e.state.Next(p, size) }); err != nil {
 		return Piece{}, err
 	}
-	return Piece{p.Append(prefix), p.EndsPass, p.Complete}, nil
+	return Piece{p.Append(prefix), p.PieceInfo}, nil
 }
 
 // Freeze hides the stream, also across restarts. Proposals through its old handles get error 10008.

@@ -24,6 +24,8 @@ type Export struct {
 	config  string
 	lastMsg uint64
 	lastID  uint64 // sequence of the last message ID
+	bytes   uint64 // of the sent messages that still exist
+	unsent  uint64 // bytes of the others, after the last piece
 
 	// These fields describe the rest of the current pass.
 	inPass    bool
@@ -40,13 +42,20 @@ type Export struct {
 
 // Piece is a part of an export. It can be reused.
 type Piece struct {
-	Batch    Batch
-	EndsPass bool
-	Complete bool // the source is frozen, and this piece makes the copy equal to it
+	PieceInfo
+	Batch Batch
 
 	head  []byte // all items except the messages
 	notes []messageNote
 	size  int // estimate for the encoded messages
+}
+
+// PieceInfo tells how an export proceeds.
+type PieceInfo struct {
+	EndsPass bool  // the next piece begins with what changed during this pass
+	Complete bool  // the source is frozen, and this piece makes the copy equal to it
+	Size     int64 // approximate bytes of the piece
+	Grown    int64 // change in the bytes of unsent messages since the previous piece
 }
 
 // messageNote is what a stream knows about a message beyond a Msg.
@@ -58,7 +67,7 @@ type messageNote struct {
 
 // NewExport starts an export, which the caller must close. It ends any earlier export of the stream.
 func (st *Stream) NewExport(move uint64) *Export {
-	st.export = &Export{stream: st, move: move, changed: map[string]bool{}}
+	st.export = &Export{stream: st, move: move, unsent: st.bytes, changed: map[string]bool{}}
 	for name := range st.consumers {
 		st.export.changed[name] = true
 	}
@@ -74,6 +83,13 @@ func (e *Export) Close() {
 
 // hasSent reports whether the copy has got the message seq. e may be nil.
 func (e *Export) hasSent(seq uint64) bool { return e != nil && seq <= e.lastMsg }
+
+// noteRemoval is called before a sent message is removed. Each piece tells where the stream starts anyway.
+func (e *Export) noteRemoval(m ref) {
+	if e.bytes -= e.stream.costOf(m); m.seq != e.stream.first() {
+		e.removed = append(e.removed, m.seq)
+	}
+}
 
 // noteConsumer makes the next pass send a consumer. e may be nil.
 func (e *Export) noteConsumer(name string) {
@@ -102,12 +118,13 @@ func (e *Export) Next(p *Piece, size int) (err error) {
 	b = putInt(b, e.jumped)
 	e.pieces, e.config, e.jumped = e.pieces+1, st.rawConfig, 0
 
-	size += len(b)
+	size, p.Grown = size+len(b), int64(st.bytes-e.bytes-e.unsent)
 	b = e.putConsumers(e.putIDs(e.putChanges(b, size), size), size)
 	e.inPass = !e.readMessages(p, size-len(b))
 	p.EndsPass = !e.inPass
 	p.Complete = p.EndsPass && st.transit.phase == Frozen && st.transit.move == e.move && e.upTo == st.last && len(e.changed) == 0
 	p.head = e.putSummary(b, p.Complete)
+	p.Size, e.unsent = int64(len(p.head)+p.size), st.bytes-e.bytes
 	return nil
 }
 
@@ -171,6 +188,7 @@ func (e *Export) readMessages(p *Piece, room int) bool {
 	st.scan(nil, e.lastMsg+1, e.upTo, func(m ref) bool {
 		_, scheduled := st.schedules[m.seq]
 		p.Batch.add(st, m)
+		e.bytes += st.costOf(m)
 		p.notes = append(p.notes, messageNote{m.meta % (1 << flagBits), scheduled, st.ttls.due(m.seq), st.firings.due(m.seq)})
 		e.lastMsg, p.size = m.seq, p.size+int(m.size)+len(st.subjects.all[m.subject].name)+maxRowSize
 		return p.size < room
@@ -198,7 +216,7 @@ func (e *Export) putSummary(b []byte, complete bool) []byte {
 
 // Append appends the encoded piece to b. It does not use the state.
 func (p *Piece) Append(b []byte) []byte {
-	b = append(slices.Grow(b, len(p.head)+p.size), p.head...)
+	b = append(slices.Grow(b, int(p.Size)), p.head...)
 	var prev Msg
 	for i, m := range p.Batch.Msgs {
 		n := p.notes[i]

@@ -207,6 +207,7 @@ func (m *moveModel) Finish(t *rapid.T) {
 	equal(t, m.aside(t, m.home, AppendFreeze(nil, m.stream.ID, m.move)), Result{})
 	for !m.send(t) {
 	}
+	equal(t, m.export.unsent, 0)
 	pick(t, m.Repeat, m.Seal)(t)
 	source, arrived := m.home[0].Transits()[0], m.target[0].Transits()[0]
 	early := arrived

@@ -20,8 +20,8 @@ func (st *Stream) costOf(m ref) uint64 {
 
 func (st *Stream) remove(m ref, why cause) {
 	s, c := st.state, m.chunk
-	if e := st.export; e.hasSent(m.seq) && m.seq != st.first() { // each piece tells where the stream starts
-		e.removed = append(e.removed, m.seq)
+	if st.export.hasSent(m.seq) {
+		st.export.noteRemoval(m)
 	}
 	st.msgs--
 	st.addBytes(-st.costOf(m))
@@ -63,6 +63,9 @@ func (st *Stream) clear() {
 	for _, e := range st.cursors.entries {
 		e.value.pending = 0
 		e.value.lose(st.last)
+	}
+	if st.export != nil {
+		st.export.bytes = 0
 	}
 	st.addBytes(-st.bytes)
 	st.msgs, st.chunks, st.ageTime = 0, nil, 0
