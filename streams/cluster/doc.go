@@ -12,5 +12,5 @@
 //
 // Start reading at cluster.go. Nodes find each other in form.go and exchange their condition in peers.go. The
 // catalog's leader decides in governor.go. All nodes follow its decisions in groups.go and reconcile.go.
-// docs/streams-cluster.md describes the guarantees.
+// Streams change their group in move.go. docs/streams-cluster.md describes the guarantees.
 package cluster
