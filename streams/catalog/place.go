@@ -98,7 +98,7 @@ func (s *search) candidates() (nodes []NodeID) {
 	for _, n := range s.SortedNodes() {
 		switch {
 		case n.Removed || n.ID == s.exclude || !s.matches(n):
-		case s.isGone(n.ID):
+		case s.IsGone(n.ID):
 			s.offline = true
 		case !s.hasSpace(n):
 			s.noSpace = true

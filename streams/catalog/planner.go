@@ -48,8 +48,8 @@ type Step struct {
 	Leader NodeID
 }
 
-// isGone reports whether the replicas of a node should be replaced.
-func (p *Planner) isGone(id NodeID) bool { return p.whyGone(id) != "" }
+// IsGone reports whether the replicas of a node should be replaced.
+func (p *Planner) IsGone(id NodeID) bool { return p.whyGone(id) != "" }
 
 func (p *Planner) whyGone(id NodeID) string {
 	n, state := p.Nodes[id], p.NodeStates[id]
@@ -72,7 +72,7 @@ func (p *Planner) whyGone(id NodeID) string {
 // isAvailable reports whether a node can take on work now.
 func (p *Planner) isAvailable(id NodeID) bool {
 	state := p.NodeStates[id]
-	return state.Online && !state.Draining && !state.Full && !p.isGone(id)
+	return state.Online && !state.Draining && !state.Full && !p.IsGone(id)
 }
 
 // load is what the catalog has assigned to a node.

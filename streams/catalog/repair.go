@@ -35,7 +35,7 @@ func (p *Planner) Repair() *Step {
 		}
 	}
 	for _, n := range p.SortedNodes() {
-		if p.isGone(n.ID) {
+		if p.IsGone(n.ID) {
 			if step := p.clearNode(n); step != nil {
 				return step
 			}
@@ -72,7 +72,7 @@ func (p *Planner) finishChange(g *Group) *Step {
 		return groupStep(&next, "the replica on %s has caught up and votes", p.memberName(g.Joining))
 	}
 	isBroken := state.Age >= joinPatience && (node.Full || slices.Contains(state.Failed, g.Joining))
-	if !isBroken && !p.isGone(nodeOf(g.Joining)) && (node.Online || node.For < joinPatience) {
+	if !isBroken && !p.IsGone(nodeOf(g.Joining)) && (node.Online || node.For < joinPatience) {
 		return nil
 	}
 	if back := g.without(g.Joining); !hasLeft && back.MemberOn(nodeOf(g.Leaving)) == 0 {
@@ -131,7 +131,7 @@ func (p *Planner) repairCatalog(g *Group) *Step {
 		}
 	}
 	for _, m := range g.Learners {
-		if !p.NodeStates[nodeOf(m)].Online && p.isGone(nodeOf(m)) {
+		if !p.NodeStates[nodeOf(m)].Online && p.IsGone(nodeOf(m)) {
 			return &Step{Change: Change{{Group: g.without(m)}}}
 		}
 	}
@@ -192,13 +192,13 @@ func (p *Planner) evacuate(home Home) *Step {
 // Warnings describes what the cluster cannot repair by itself.
 func (p *Planner) Warnings() (texts []string) {
 	for _, n := range p.SortedNodes() {
-		if count := p.Count(Home{0, n.ID}) + p.Count(Home{1, n.ID}); count > 0 && !p.NodeStates[n.ID].Online && p.isGone(n.ID) {
+		if count := p.Count(Home{0, n.ID}) + p.Count(Home{1, n.ID}); count > 0 && !p.NodeStates[n.ID].Online && p.IsGone(n.ID) {
 			texts = append(texts, fmt.Sprintf("Streams with one replica are offline, because node %s (%s) is gone; bring back its store, or delete them", n.Name, PeerID(n.ID)))
 		}
 	}
 	for _, g := range p.SortedGroups() {
 		nodes := others(g, 0)
-		switch i := slices.IndexFunc(nodes, p.isGone); {
+		switch i := slices.IndexFunc(nodes, p.IsGone); {
 		case i < 0 || p.Count(Home{Group: g.ID}) == 0:
 		case !p.hasMajority(nodes):
 			texts = append(texts, fmt.Sprintf("Stream group %s has lost its majority; bring back its nodes, or delete its streams", g.Name()))

@@ -176,7 +176,7 @@ func (g *governor) news(p *catalog.Planner) (warnings, notices []string) {
 	maps.DeleteFunc(g.missed, func(id NodeID, _ bool) bool { return p.Nodes[id] == nil })
 	for id, n := range p.Nodes {
 		switch state := p.NodeStates[id]; {
-		case !state.Online && state.For >= silenceLimit && !g.missed[id]:
+		case !state.Online && state.For >= silenceLimit && !g.missed[id] && !p.IsGone(id):
 			g.missed[id] = true
 			warnings = append(warnings, "Node "+n.Name+" is offline; other nodes take over its replicas after "+p.ReplaceAfter.String())
 		case state.Online && g.missed[id]:

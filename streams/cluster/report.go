@@ -160,10 +160,13 @@ func (c *Cluster) Health() error {
 			return errNoCatalog
 		}
 		for _, g := range v.SortedGroups() {
-			if c.isAboutToVote(v, g) {
-				return fmt.Errorf("stream group %s: its members are changing for this node", g.Name())
+			if g.ID != catalog.GroupID && v.Count(catalog.Home{Group: g.ID}) == 0 {
+				continue
 			}
-			if m := g.MemberOn(c.ID()); m != 0 && (g.ID == catalog.GroupID || v.Count(catalog.Home{Group: g.ID}) > 0) {
+			if c.isAboutToVote(v, g) {
+				return fmt.Errorf("stream group %s: this store has no vote yet", g.Name())
+			}
+			if m := g.MemberOn(c.ID()); m != 0 {
 				if err := c.checkReplica(g, m); err != nil {
 					return fmt.Errorf("stream group %s: %w", g.Name(), err)
 				}
@@ -192,8 +195,8 @@ func (c *Cluster) checkReplica(g *catalog.Group, m streams.MemberID) error {
 // isAboutToVote reports whether a group still counts on this server's lost store, or lacks its vote.
 func (c *Cluster) isAboutToVote(v *catalog.View, g *catalog.Group) bool {
 	census, n := c.census(), v.Nodes[c.ID()]
-	if n == nil || n.Removed || 2*census.countOnline(v.NodesOf(catalog.Home{Group: g.ID})) <= len(g.Voters) {
-		return false // no change is coming
+	if n == nil || n.Removed {
+		return false
 	}
 	isLostStore := func(m streams.MemberID) bool {
 		return census.members[streams.NodeOf(m)] == nil && v.NodeName(streams.NodeOf(m)) == n.Name
