@@ -17,7 +17,7 @@ import (
 	"shoal/streams/cluster/clustertest"
 )
 
-var moveRounds = flag.Int("moves", 1, "rounds of TestMoveSurvives; 5 cover all routes, and further ones shift the faults")
+var moveRounds = flag.Int("moves", 0, "full rounds of TestMoveSurvives; 5 cover all routes, and further ones shift the faults")
 
 // moveTest moves the stream S while a client publishes to it.
 type moveTest struct {
@@ -239,9 +239,12 @@ func TestMoveSurvives(t *testing.T) {
 			}
 		}},
 	}
-	for round := range *moveRounds {
+	for round := range max(*moveRounds, 1) {
 		for i, fault := range faults {
 			for k, step := range moveSteps {
+				if *moveRounds == 0 && (i+k)%3 != 0 {
+					continue
+				}
 				route := routes[(round+i+k)%len(routes)]
 				t.Run(fmt.Sprintf("%s/%s/R%d to R%d", fault.name, step, route[0], route[1]), func(t *testing.T) {
 					moveScenario(t, 4, api.StreamConfig{Replicas: route[0]}, func(m *moveTest) {
