@@ -149,3 +149,25 @@ func TestObjectCommands(t *testing.T) {
 		t.Errorf("the directory has %v, or the copy differs", files)
 	}
 }
+
+func TestReplicaCommands(t *testing.T) {
+	t.Parallel()
+	a := startMember(t, "a", nil, "-sd", t.TempDir())
+	startMember(t, "b", []*server{a}, "-sd", t.TempDir())
+	for _, step := range []step{
+		{"stream add A --replicas 2", "Stream A stores"},
+		{"stream add B --tag gpu", `gpu.*error 10005`},
+		{"stream step-down A b", "stepped down"},
+		{"stream step-down A c", `error 10005`},
+		{"stream info A", `replicas +2\nleader +[ab]\nfollowers +[ab]\n`},
+		{"stream ls", `REPLICAS +LEADER +STORES\nA .* 2 +[ab] +A\n`},
+	} {
+		eventually(t, step.args+" prints "+step.want, func() bool {
+			_, stdout, stderr := runCommand("", append(strings.Fields(step.args), "-s", a.url())...)
+			return regexp.MustCompile(step.want).MatchString(stdout + stderr)
+		})
+	}
+	eventually(t, "members shows the stream", func() bool {
+		return regexp.MustCompile(`(?s)LEADS +STORES\n.* 1 +1 \(0 B\)\n`).MatchString(a.admin("members"))
+	})
+}

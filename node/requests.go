@@ -68,6 +68,26 @@ type MemberStatus struct {
 	Draining    bool   `json:"draining"`
 	// Settings holds the settings that should be equal on all servers, by section and name.
 	Settings map[string]map[string]string `json:"settings"`
+	// Streams is nil unless the server stores streams in a cluster.
+	Streams *MemberStreams `json:"streams,omitempty"`
+}
+
+// MemberStreams counts the streams that a server leads and stores.
+type MemberStreams struct {
+	Leads  int    `json:"leads"`
+	Stores int    `json:"stores"`
+	Bytes  uint64 `json:"bytes"`
+	// Problems concern the whole cluster, as this server sees it.
+	Problems []string `json:"problems,omitempty"`
+}
+
+func (n *Node) memberStreams() *MemberStreams {
+	js := n.JetStream()
+	if js == nil || js.Err() != nil || js.Cluster() == nil {
+		return nil
+	}
+	r, used := js.Cluster().Report(), js.Summary()
+	return &MemberStreams{r.Self().Leads, r.Self().Stores, used.Memory + used.Storage, r.Condition().Problems}
 }
 
 // StatusOf requests the status of the server with that ID.
@@ -79,7 +99,7 @@ func (n *Node) StatusOf(ctx context.Context, id string) (s MemberStatus, err err
 // handleRequests registers the commands that other servers may send.
 func (n *Node) handleRequests() {
 	n.mesh.HandleRequest("status", false, func(context.Context, string, json.RawMessage) (any, error) {
-		return MemberStatus{Connections: n.Stats().Connections, Draining: n.Draining(), Settings: n.settings()}, nil
+		return MemberStatus{Connections: n.Stats().Connections, Draining: n.Draining(), Settings: n.settings(), Streams: n.memberStreams()}, nil
 	})
 	n.mesh.HandleRequest("claims", false, func(context.Context, string, json.RawMessage) (any, error) {
 		return claimResponse{n.hasDrainClaim()}, nil

@@ -30,7 +30,7 @@ func membersCommand(std console.Streams) *cli.Command {
 		Usage: "show the servers of the cluster",
 		Description: "ADDRESS is the cluster address, as used by --routes and --join. SINCE is the uptime of a running server, the " +
 			"downtime of an absent server, or the age of the route to a nats-server. An unnamed nats-server is listed by its " +
-			"client address.\n" +
+			"client address. LEADS and STORES count streams.\n" +
 			"The exit status is 1 if two servers cannot reach each other or a server is missing. A server is missing if it " +
 			"has failed, does not answer, or is a configured route that is not connected. A server that was stopped cleanly " +
 			"is not missing. With --json or --drift, the exit status shows only whether the query succeeded.",
@@ -189,7 +189,12 @@ func showMembers(w io.Writer, list *memberList, asJSON, drift bool, now time.Tim
 		return showDrift(w, list)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NAME\tSTATE\tADDRESS\tVERSION\tRTT\tCLIENTS\tSINCE")
+	streamTitles := ""
+	if slices.ContainsFunc(list.Members, func(m memberRow) bool { return m.Streams != nil }) {
+		streamTitles = "\tLEADS\tSTORES"
+	}
+	fmt.Fprintln(t, "NAME\tSTATE\tADDRESS\tVERSION\tRTT\tCLIENTS\tSINCE"+streamTitles)
+	var problems []string
 	for _, m := range list.Members {
 		name, state, rtt, connections := m.Name, m.State, m.RTT, "-"
 		if m.Self {
@@ -206,11 +211,23 @@ func showMembers(w io.Writer, list *memberList, asJSON, drift bool, now time.Tim
 		case m.Error != "":
 			connections = "?"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", name, state, orDash(m.Route), orDash(m.Version), orDash(rtt), connections,
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s", name, state, orDash(m.Route), orDash(m.Version), orDash(rtt), connections,
 			age(now.Sub(m.since())))
+		if s := m.Streams; s != nil {
+			fmt.Fprintf(t, "\t%d\t%d (%s)", s.Leads, s.Stores, console.FormatBytes(s.Bytes))
+			if len(s.Problems) > len(problems) {
+				problems = s.Problems
+			}
+		} else if streamTitles != "" {
+			fmt.Fprint(t, "\t-\t-")
+		}
+		fmt.Fprintln(t)
 	}
 	if err := t.Flush(); err != nil {
 		return err
+	}
+	for _, p := range problems {
+		fmt.Fprintln(w, p+".")
 	}
 	for _, p := range list.Degraded {
 		fmt.Fprintf(w, "%s has no route to %s for %s, although both are alive.\n", list.label(p.FromID, p.From), list.label(p.ToID, p.To),

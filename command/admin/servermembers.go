@@ -41,6 +41,8 @@ type memberRow struct {
 	Draining    bool    `json:"draining"`
 	Error       string  `json:"error,omitempty"` // why the status request failed
 
+	Streams *node.MemberStreams `json:"streams,omitempty"`
+
 	settings map[string]map[string]string
 }
 
@@ -87,7 +89,7 @@ func (s *Server) members(ctx context.Context) memberList {
 				row.Error = err.Error()
 				return
 			}
-			row.Connections, row.Draining, row.settings = &s.Connections, s.Draining, s.Settings
+			row.Connections, row.Draining, row.settings, row.Streams = &s.Connections, s.Draining, s.Settings, s.Streams
 		})
 	}
 	wg.Wait()

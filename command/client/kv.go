@@ -82,7 +82,7 @@ func (s *session) listBuckets(ctx context.Context, prefix string) error {
 	}
 	table := rows{{"BUCKET", "SIZE", "STORAGE", "TTL", "LAST CHANGE"}}
 	for _, i := range list {
-		table.add(strings.TrimPrefix(i.Config.Name, prefix), formatBytes(i.State.Bytes), enumName(i.Config.Storage),
+		table.add(strings.TrimPrefix(i.Config.Name, prefix), console.FormatBytes(i.State.Bytes), enumName(i.Config.Storage),
 			cmp.Or(formatLimit(i.Config.MaxAge, formatPeriod), "-"), formatAge(i.State.LastTime))
 	}
 	return s.printList(table, list, "There are no buckets; "+s.cli.Lineage()[1].Command.HelpName+" add creates one")
@@ -148,7 +148,7 @@ func getValue(ctx context.Context, s *session, kv jetstream.KeyValue) error {
 	case !console.IsTerminal(s.Out):
 		return s.write(entry.Value())
 	case !isText(entry.Value()):
-		return fmt.Errorf("%s has %s of binary data, redirect the output to a file", s.arg(1), formatBytes(uint64(len(entry.Value()))))
+		return fmt.Errorf("%s has %s of binary data, redirect the output to a file", s.arg(1), console.FormatBytes(uint64(len(entry.Value()))))
 	}
 	return s.write([]byte(strings.TrimSuffix(string(entry.Value()), "\n") + "\n"))
 }

@@ -62,18 +62,6 @@ func (s *session) write(data []byte) error {
 	return nil
 }
 
-// formatBytes formats a size with a binary unit.
-func formatBytes(n uint64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, units := float64(n)/1024, "KMGTPE"
-	for value >= 1024 {
-		value, units = value/1024, units[1:]
-	}
-	return fmt.Sprintf("%.1f %ciB", value, units[0])
-}
-
 const day = 24 * time.Hour
 
 // formatPeriod formats d as a flag accepts it, without trailing zero units.

@@ -89,7 +89,7 @@ func listObjects(ctx context.Context, s *session, store jetstream.ObjectStore) e
 	slices.SortFunc(list, func(a, b *jetstream.ObjectInfo) int { return cmp.Compare(a.Name, b.Name) })
 	table := rows{{"NAME", "SIZE", "STORED"}}
 	for _, o := range list {
-		table.add(o.Name, formatBytes(o.Size), formatAge(o.ModTime))
+		table.add(o.Name, console.FormatBytes(o.Size), formatAge(o.ModTime))
 	}
 	return s.printList(table, list, "There are no objects; shoal object put stores one")
 }
@@ -113,7 +113,7 @@ func (b *progressBar) track(label string, size uint64, r readerFunc) io.Reader {
 		if size > 0 {
 			share = float64(done) / float64(size)
 		}
-		b.draw(label, share, formatBytes(done)+", "+formatBytes(uint64(float64(done)/max(time.Since(start), redrawInterval).Seconds()))+"/s")
+		b.draw(label, share, console.FormatBytes(done)+", "+console.FormatBytes(uint64(float64(done)/max(time.Since(start), redrawInterval).Seconds()))+"/s")
 		return n, err
 	})
 }
@@ -146,7 +146,7 @@ func putObject(ctx context.Context, s *session, store jetstream.ObjectStore) err
 	if bar.erase(); err != nil {
 		return err
 	}
-	s.notice("%s stored, %s", name, formatBytes(info.Size))
+	s.notice("%s stored, %s", name, console.FormatBytes(info.Size))
 	return nil
 }
 

@@ -144,7 +144,7 @@ func listStreams(ctx context.Context, s *session) error {
 	}
 	table := rows{{"NAME", "MESSAGES", "SIZE", "CONSUMERS", "LAST MESSAGE", "STORES"}}
 	for _, i := range list {
-		table.add(i.Config.Name, withCommas(i.State.Msgs), formatBytes(i.State.Bytes), withCommas(uint64(i.State.Consumers)),
+		table.add(i.Config.Name, withCommas(i.State.Msgs), console.FormatBytes(i.State.Bytes), withCommas(uint64(i.State.Consumers)),
 			formatAge(i.State.LastTime), inputsOf(&i.Config))
 	}
 	if slices.ContainsFunc(list, func(i *jetstream.StreamInfo) bool { return leaderOf(i.Cluster) != "" }) {
@@ -173,13 +173,13 @@ func showStream(ctx context.Context, s *session) error {
 	t.field("retention", enumName(c.Retention))
 	t.field("discard", enumName(c.Discard))
 	t.field("max_age", formatLimit(c.MaxAge, formatPeriod))
-	t.field("max_bytes", formatLimit(c.MaxBytes, formatBytes))
+	t.field("max_bytes", formatLimit(c.MaxBytes, console.FormatBytes))
 	t.field("max_msgs", formatLimit(c.MaxMsgs, withCommas))
 	t.field("max_msgs_per_subject", formatLimit(c.MaxMsgsPerSubject, withCommas))
 	t.field("duplicate_window", formatLimit(c.Duplicates, formatPeriod))
 	t.field("created", formatAge(info.Created))
 	t.field("messages", withCommas(state.Msgs))
-	t.field("size", formatBytes(state.Bytes))
+	t.field("size", console.FormatBytes(state.Bytes))
 	t.field("subjects", withCommas(state.NumSubjects))
 	if state.Msgs > 0 {
 		t.field("first message", fmt.Sprintf("#%d, %s", state.FirstSeq, formatAge(state.FirstTime)))
@@ -220,7 +220,7 @@ func removeBucket(prefix string) action {
 			} else if err != nil {
 				return err
 			}
-			if err := s.confirm("bucket %s with %s", s.arg(0), formatBytes(st.CachedInfo().State.Bytes)); err != nil {
+			if err := s.confirm("bucket %s with %s", s.arg(0), console.FormatBytes(st.CachedInfo().State.Bytes)); err != nil {
 				return err
 			}
 			return s.done(s.js.DeleteStream(ctx, prefix+s.arg(0)), "Bucket %s deleted", s.arg(0))

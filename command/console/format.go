@@ -2,6 +2,7 @@ package console
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"syscall"
@@ -70,4 +71,16 @@ func Paragraph(b *strings.Builder, lead string, column int, text string) {
 		separator = " "
 	}
 	b.WriteString(line + "\n")
+}
+
+// FormatBytes formats a size with a binary unit.
+func FormatBytes(n uint64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%d B", n)
+	}
+	value, units := float64(n)/1024, "KMGTPE"
+	for value >= 1024 {
+		value, units = value/1024, units[1:]
+	}
+	return fmt.Sprintf("%.1f %ciB", value, units[0])
 }

@@ -300,7 +300,7 @@ func startPod(t *testing.T, c *core.Container, name, join string) *pod {
 	binary, err := broker.Shoal.Binary()
 	must(t, err)
 	dir := t.TempDir()
-	env := map[string]string{"POD_NAME": name, "XDG_RUNTIME_DIR": dir}
+	env := map[string]string{"POD_NAME": name, "STATE_DIRECTORY": dir, "XDG_RUNTIME_DIR": dir}
 	secret := filepath.Join(dir, "password")
 	must(t, os.WriteFile(secret, bytes.Repeat([]byte("a.B-3_x"), 150), 0o440)) // the length of a real token
 	p := &pod{}

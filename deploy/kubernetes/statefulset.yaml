@@ -9,7 +9,7 @@ spec:
   replicas: 3
   # Pods start in parallel, because a pod cannot become ready without a peer.
   podManagementPolicy: Parallel
-  # Time for clients to settle before the next server is replaced.
+  # Time for clients to settle, and for replicas of streams to catch up, before the next server is replaced.
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -51,6 +51,7 @@ spec:
             - --cluster_pass_file=/etc/shoal/password
             - --cluster_name=shoal
             - --join=shoal-cluster
+            - --jetstream
             - --lame_duck_duration=2m
             - --pending_budget=256MB
           env:
@@ -112,7 +113,7 @@ spec:
             capabilities:
               drop: ["ALL"]
           volumeMounts:
-            # Holds the streams, if args has --jetstream.
+            # Holds the streams.
             - name: data
               mountPath: /data
             # Holds the admin socket, which preStop and kubectl exec use.

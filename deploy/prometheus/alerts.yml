@@ -178,7 +178,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not serve its streams"
-          description: "The disk hangs, the store has failed, or a peer has streams too. /healthz shows the reason."
+          description: "The disk hangs, the store has failed, or a nats-server of the cluster has JetStream. /healthz shows the reason."
 
       - alert: ShoalStoreFull
         expr: shoal_store_full == 1 or shoal_store_used_bytes > 0.9 * shoal_store_limit_bytes
@@ -191,11 +191,73 @@ groups:
 
       - alert: ShoalStoreDamaged
         expr: shoal_store_damaged_files > 0
+        for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has damaged stream files"
-          description: "Some messages cannot be read. The log names the files; restore them from a backup and check the disk."
+          description: "No replica has healed them, so some messages cannot be read. The log names the files; restore them from a backup and check the disk."
+
+      - alert: ShoalStoreHealed
+        expr: increase(shoal_store_healed_files_total[1h]) > 0 or (shoal_store_healed_files_total > 0 unless shoal_store_healed_files_total offset 1h > 0)
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has replaced damaged stream files"
+          description: "Other replicas had intact copies, so nothing is lost. Check the disk."
+
+      - alert: ShoalReplicasDiffer
+        expr: shoal_store_hash_mismatches_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has found replicas with different contents"
+          description: "The cause is faulty hardware or a bug. The log names the files. Back up the streams and keep the logs."
+
+      - alert: ShoalCatalogWithoutLeader
+        expr: shoal_catalog_has_leader == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot create or change streams"
+          description: "It reaches no majority of the servers that keep the catalog. shoal members shows which are missing."
+
+      - alert: ShoalStreamsWithoutLeader
+        expr: max by (job) (shoal_streams_without_leader) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} streams have no leader"
+          description: "They take no messages until most of their replicas reach each other. shoal members shows the missing servers."
+
+      - alert: ShoalStreamsUnderReplicated
+        expr: max by (job) (shoal_streams_under_replicated) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} streams lack a current replica"
+          description: "One more failure may stop them. Start the missing server, or add one that can replace it."
+
+      - alert: ShoalFollowerBehind
+        expr: shoal_stream_follower_lag_entries > 1000
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A follower of {{ $labels.instance }} does not keep up"
+          description: "Its disk or its network is too slow. /jsz?raft=1 names it."
+
+      - alert: ShoalStreamLinkDown
+        expr: shoal_stream_links_down > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot replicate streams to a server"
+          description: "The two servers have a route, but no link for streams. The log gives the reason."
 
       - alert: ShoalConsumerBehind
         expr: shoal_consumer_oldest_unacknowledged_seconds > 600

@@ -102,6 +102,8 @@ func (s *Settings) options() []option {
 		{"jetstream", onOff(j.Enabled), false},
 		{"jetstream.store_dir", j.StoreDir, false},
 		{"jetstream.domain", j.Domain, false},
+		{"jetstream.unique_tag", j.UniqueTag, false},
+		{"jetstream.replace_after", j.ReplaceAfter, false},
 		{"jetstream.max_memory_store", j.MaxMemory, false},
 		{"jetstream.max_file_store", j.MaxStorage, false},
 		{"jetstream.request_queue_limit", j.MaxRequests, false},

@@ -14,6 +14,7 @@ func TestJetStream(t *testing.T) {
 	limited := api.Unlimited()
 	limited.MaxMemory, limited.MaxStorage, limited.MaxStreams, limited.MaxBytesRequired = 0, 1<<30, 2, true
 	for text, want := range map[string]jetstream.Options{
+		`jetstream { unique_tag: "az:", replace_after: "1h" }`: {Enabled: true, UniqueTag: "az:", ReplaceAfter: time.Hour},
 		"jetstream: true":                                        {Enabled: true},
 		"jetstream: enabled, store_dir: d":                       {Enabled: true, StoreDir: "d"},
 		"jetstream { enabled: false, domain: hub }":              {Domain: "hub"},

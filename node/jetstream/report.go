@@ -8,6 +8,7 @@ import (
 	"shoal/node/jetstream/consumer"
 	"shoal/streams"
 	"shoal/streams/api"
+	"shoal/streams/catalog"
 )
 
 // reportTimeout limits the wait for a report.
@@ -28,7 +29,14 @@ func (s *Service) Summary() Summary {
 	if s.Err() != nil {
 		return Summary{}
 	}
-	return Summary{s.engine.Usage(""), len(*s.accounts.Load()), s.apiStats(), s.engine.Stats()}
+	return Summary{s.usage(), len(*s.accounts.Load()), s.apiStats(), s.engine.Stats()}
+}
+
+// usage sums the streams on this node, without the catalog.
+func (s *Service) usage() streams.Usage {
+	used, own := s.engine.Usage(""), s.engine.Usage(catalog.Account)
+	used.Streams, used.Storage = used.Streams-own.Streams, used.Storage-min(own.Storage, used.Storage)
+	return used
 }
 
 // Has reports whether an account is served. Unless their names are empty, it must have the stream, and this node
@@ -63,6 +71,7 @@ type AccountReport struct {
 // StreamReport describes a stream and its consumers.
 type StreamReport struct {
 	*api.StreamInfo
+	Leads           bool // false for a follower, which lists no consumers
 	Consumers       []*api.ConsumerInfo
 	DirectConsumers []*api.ConsumerInfo // the hidden consumers of mirrors and sources
 	Progress        []ConsumerProgress
@@ -141,7 +150,7 @@ func (st *stream) report(o ReportOptions) StreamReport {
 		}
 		return list
 	}
-	r := StreamReport{StreamInfo: st.infoWithLeader()}
+	r := StreamReport{StreamInfo: st.infoWithLeader(), Leads: st.IsLeader()}
 	if o.Consumers {
 		r.Consumers = infos(st.consumerList())
 	}

@@ -175,7 +175,7 @@ func (s *Service) serve() error {
 	s.consumers = consumer.NewPool(s.broker, s.log, s.Stop)
 	defer s.consumers.Close()
 	s.configure()
-	s.log.Info("Streams are stored in "+s.options().StoreDir, "streams", s.engine.Usage("").Streams)
+	s.log.Info("Streams are stored in "+s.options().StoreDir, "streams", s.usage().Streams)
 	var background sync.WaitGroup
 	defer background.Wait()
 	background.Go(func() { s.reporter.run(s.running.Done()) })

@@ -64,7 +64,7 @@ func TestEndpoints(t *testing.T) {
 		{"POST", "/varz", 405, "only GET"},
 		{"GET", "/nope", 404, ""},
 		{"GET", "/varz/", 404, ""},
-		{"GET", "/raftz", 404, "no replicated streams"},
+		{"GET", "/raftz", 404, "raft groups of shoal"},
 		{"GET", "/stacksz", 200, "TestEndpoints"},
 		{"GET", "/connz?sort=speed", 400, `sort: "speed" is not one of bytes_from, bytes_to, cid,`},
 		{"GET", "/connz?sort=stop", 400, "sort: stop is only for closed connections"},

@@ -14,7 +14,7 @@ type HealthzOptions struct {
 	// Alive checks only that the process responds, so a lame duck passes too. Its JSON name is the parameter
 	// that liveness probes of NATS servers use to avoid needless restarts.
 	Alive bool `json:"js-enabled-only,omitempty"`
-	// ServerOnly skips all checks of streams, and MetaOnly skips those of the next three fields.
+	// ServerOnly skips all checks of streams, and MetaOnly those of replicas and of the next three fields.
 	ServerOnly bool `json:"js-server-only,omitempty"`
 	MetaOnly   bool `json:"js-meta-only,omitempty"`
 	// Account, Stream and Consumer must exist if the server stores streams.

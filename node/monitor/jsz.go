@@ -10,13 +10,13 @@ import (
 
 	"shoal/node/jetstream"
 	"shoal/streams/api"
+	"shoal/streams/cluster"
 )
 
 // defaultJszLimit is the default number of accounts in /jsz.
 const defaultJszLimit = 1024
 
-// JszOptions are the parameters of /jsz. Each level of detail includes the levels above it. The options that select
-// leaders are ignored, because a server leads all its streams.
+// JszOptions are the parameters of /jsz. Each level of detail includes the levels above it.
 type JszOptions struct {
 	Account         string `json:"account,omitempty"`
 	Accounts        bool   `json:"accounts,omitempty"`
@@ -25,8 +25,11 @@ type JszOptions struct {
 	DirectConsumers bool   `json:"direct_consumer,omitempty"`
 	// Config adds the configurations of the listed streams and consumers.
 	Config bool `json:"config,omitempty"`
-	// Raft adds the numbers of streams and consumers that the server leads.
+	// Raft adds the numbers of streams and consumers that the server leads, and the nodes and groups of the cluster.
 	Raft bool `json:"raft,omitempty"`
+	// LeaderOnly asks only the leader of the catalog. StreamLeaderOnly lists only the streams that the server leads.
+	LeaderOnly       bool `json:"leader_only,omitempty"`
+	StreamLeaderOnly bool `json:"stream_leader_only,omitempty"`
 	// Offset and Limit select a page of accounts.
 	Offset int `json:"offset,omitempty"`
 	Limit  int `json:"limit,omitempty"`
@@ -39,7 +42,7 @@ type JetStreamStats struct {
 	ReservedMemory  uint64       `json:"reserved_memory"`
 	ReservedStorage uint64       `json:"reserved_storage"`
 	Accounts        int          `json:"accounts"`
-	HAAssets        int          `json:"ha_assets"` // always 0: streams are not replicated
+	HAAssets        int          `json:"ha_assets"` // raft groups, which streams and consumers share
 	API             api.APIStats `json:"api"`
 }
 
@@ -50,6 +53,7 @@ type JetStreamConfig struct {
 	StoreDir   string `json:"store_dir,omitempty"`
 	SyncAlways bool   `json:"sync_always,omitempty"`
 	Domain     string `json:"domain,omitempty"`
+	UniqueTag  string `json:"unique_tag,omitempty"`
 	Strict     bool   `json:"strict,omitempty"`
 }
 
@@ -57,6 +61,7 @@ type JetStreamConfig struct {
 type JetStreamVarz struct {
 	Config JetStreamConfig  `json:"config,omitzero"`
 	Stats  JetStreamStats   `json:"stats,omitzero"`
+	Meta   *MetaCluster     `json:"meta,omitempty"`
 	Limits api.ServerLimits `json:"limits,omitzero"`
 }
 
@@ -73,6 +78,8 @@ type Jsz struct {
 	ConsumersLeader int              `json:"consumers_leader,omitempty"`
 	Messages        uint64           `json:"messages"`
 	Bytes           uint64           `json:"bytes"`
+	Meta            *MetaCluster     `json:"meta_cluster,omitempty"`
+	Replication     *cluster.Report  `json:"replication,omitempty"`
 	AccountDetails  []AccountDetail  `json:"account_details,omitempty"`
 	Total           int              `json:"total"` // accounts
 }
@@ -96,6 +103,14 @@ type StreamDetail struct {
 	DirectConsumers []*api.ConsumerInfo `json:"direct_consumer_detail,omitempty"`
 	Mirror          *api.SourceInfo     `json:"mirror,omitempty"`
 	Sources         []*api.SourceInfo   `json:"sources,omitempty"`
+	RaftGroup       string              `json:"stream_raft_group,omitempty"`
+	ConsumerGroups  []ConsumerGroup     `json:"consumer_raft_groups,omitempty"`
+}
+
+// ConsumerGroup names the raft group of a consumer, which is that of its stream.
+type ConsumerGroup struct {
+	Name      string `json:"name"`
+	RaftGroup string `json:"raft_group"`
 }
 
 // jetStream returns the node's service, or nil if it serves no streams.
@@ -106,16 +121,16 @@ func (m *Monitor) jetStream() *jetstream.Service {
 	return nil
 }
 
-func jetStreamVarz(js *jetstream.Service) JetStreamVarz {
+func (m *Monitor) jetStreamVarz(js *jetstream.Service) JetStreamVarz {
 	if js == nil {
 		return JetStreamVarz{}
 	}
 	o, s := js.Options(), js.Summary()
 	o.Limits.DefaultMaxConsumers = cmp.Or(o.Limits.DefaultMaxConsumers, api.Limits{}.MaxConsumers(&api.StreamConfig{}))
-	return JetStreamVarz{
+	v := JetStreamVarz{
 		Config: JetStreamConfig{
 			MaxMemory: o.MaxMemory, MaxStorage: o.MaxStorage, StoreDir: filepath.Join(o.StoreDir, "streams"),
-			SyncAlways: true, Domain: o.Domain, Strict: !o.AllowUnknownFields,
+			SyncAlways: true, Domain: o.Domain, UniqueTag: o.UniqueTag, Strict: !o.AllowUnknownFields,
 		},
 		Stats: JetStreamStats{
 			Memory: s.Memory, Storage: s.Storage, ReservedMemory: s.ReservedMemory, ReservedStorage: s.ReservedStorage,
@@ -123,11 +138,18 @@ func jetStreamVarz(js *jetstream.Service) JetStreamVarz {
 		},
 		Limits: o.Limits,
 	}
+	if c := js.Cluster(); c != nil {
+		v.addCluster(c, m.source.Node().ClusterName())
+	}
+	return v
 }
 
 // Jsz reports on streams and consumers. It returns an error if they do not respond.
 func (m *Monitor) Jsz(o JszOptions) (Jsz, error) {
 	js := m.jetStream()
+	if o.LeaderOnly && !leadsCatalog(js) && m.source.Node().ClusterAddr() != nil {
+		return Jsz{}, ErrNotLeader
+	}
 	if js == nil {
 		return Jsz{header: m.header(), Disabled: true}, nil
 	}
@@ -140,28 +162,33 @@ func (m *Monitor) Jsz(o JszOptions) (Jsz, error) {
 	if err != nil {
 		return Jsz{}, unavailable{err}
 	}
-	v := jetStreamVarz(js)
-	z := Jsz{JetStreamStats: v.Stats, header: m.header(), Config: v.Config, Limits: v.Limits, Total: len(accounts)}
+	v := m.jetStreamVarz(js)
+	z := Jsz{JetStreamStats: v.Stats, header: m.header(), Config: v.Config, Limits: v.Limits, Meta: v.Meta, Total: len(accounts)}
 	for i, a := range accounts {
 		for _, st := range a.Streams {
 			z.Streams++
 			z.Consumers += st.State.Consumers
 			z.Messages += st.State.Msgs
 			z.Bytes += st.State.Bytes
+			if o.Raft && st.Leads {
+				z.StreamsLeader++
+				z.ConsumersLeader += st.State.Consumers
+			}
 		}
 		onPage := (o.Accounts || o.Streams) && i >= o.Offset && len(z.AccountDetails) < o.Limit
 		if a.Name == o.Account || o.Account == "" && onPage {
 			z.AccountDetails = append(z.AccountDetails, accountDetail(&a, &o))
 		}
 	}
-	if o.Raft {
-		z.StreamsLeader, z.ConsumersLeader = z.Streams, z.Consumers
+	if c := js.Cluster(); c != nil && o.Raft {
+		z.Replication = new(c.Report())
 	}
 	return z, nil
 }
 
 // AccountJsz returns the part of /jsz about the account in o.
 func (m *Monitor) AccountJsz(o JszOptions) (*AccountDetail, error) {
+	o.LeaderOnly = false
 	switch z, err := m.Jsz(o); {
 	case err != nil:
 		return nil, err
@@ -184,9 +211,18 @@ func accountDetail(a *jetstream.AccountReport, o *JszOptions) AccountDetail {
 		return d
 	}
 	for _, st := range a.Streams {
+		if o.StreamLeaderOnly && !st.Leads {
+			continue
+		}
 		detail := StreamDetail{
 			Name: st.Config.Name, Created: st.Created, Cluster: st.Cluster, Config: &st.Config, State: st.State,
 			Consumers: st.Consumers, DirectConsumers: st.DirectConsumers, Mirror: st.Mirror, Sources: st.Sources,
+		}
+		if o.Raft && st.Cluster != nil && st.Cluster.RaftGroup != "" {
+			detail.RaftGroup = st.Cluster.RaftGroup
+			for _, c := range st.Consumers {
+				detail.ConsumerGroups = append(detail.ConsumerGroups, ConsumerGroup{c.Name, detail.RaftGroup})
+			}
 		}
 		if !o.Config {
 			detail.Config = nil

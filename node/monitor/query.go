@@ -108,15 +108,17 @@ func (q *query) accountStatz() AccountStatzOptions {
 
 func (q *query) jsz() JszOptions {
 	return JszOptions{
-		Account:         q.text("acc"),
-		Accounts:        q.flag("accounts"),
-		Streams:         q.flag("streams"),
-		Consumers:       q.flag("consumers"),
-		DirectConsumers: q.flag("direct-consumers"),
-		Config:          q.flag("config"),
-		Raft:            q.flag("raft"),
-		Offset:          q.number("offset"),
-		Limit:           q.number("limit"),
+		Account:          q.text("acc"),
+		Accounts:         q.flag("accounts"),
+		Streams:          q.flag("streams"),
+		Consumers:        q.flag("consumers"),
+		DirectConsumers:  q.flag("direct-consumers"),
+		Config:           q.flag("config"),
+		Raft:             q.flag("raft"),
+		LeaderOnly:       q.flag("leader-only"),
+		StreamLeaderOnly: q.flag("stream-leader-only"),
+		Offset:           q.number("offset"),
+		Limit:            q.number("limit"),
 	}
 }
 

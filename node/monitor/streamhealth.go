@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -24,7 +25,11 @@ func (m *Monitor) checkStreams(o *HealthzOptions) (int, *HealthError) {
 		return 0, nil
 	}
 	e := &HealthError{Account: o.Account}
-	switch err := js.Err(); {
+	err := js.Err()
+	if err == nil {
+		err = clusterHealth(js.Cluster(), o.MetaOnly)
+	}
+	switch {
 	case errors.Is(err, jetstream.ErrOtherServer):
 		return 0, nil
 	case err != nil:
@@ -61,7 +66,13 @@ func (m *Monitor) storeWarnings() (list []node.Warning) {
 		warn("The disk of %s has not finished a write for over %s, so publishes to streams wait", js.Options().StoreDir, slowWrite)
 	}
 	if n := len(store.Damaged); n > 0 {
-		warn("%s is damaged (%d of %d files are); put an intact copy in its place", store.Damaged[0], n, store.Files)
+		warn("%s is damaged (%d of %d files are); unless a replica heals it, put an intact copy in its place", store.Damaged[0], n, store.Files)
+	}
+	if store.Mismatches > 0 {
+		warn("Replicas of a stream had different contents, which means faulty hardware or a bug; the log names the files")
+	}
+	for _, p := range firstOf(refusedLinks(js.Cluster()), 3) {
+		warn("There is no link for streams to %s: %v", cmp.Or(p.Name, p.Server), p.Err)
 	}
 	return list
 }

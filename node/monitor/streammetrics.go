@@ -22,6 +22,7 @@ func (s *samples) jetStream(js *jetstream.Service) {
 	s.gauge("streams_available", "Whether this server serves streams and they respond.", boolValue(err == nil))
 	if js.Err() == nil {
 		s.store(js)
+		s.replication(js.Cluster())
 	}
 	if err == nil {
 		s.streams(sample.streams)
@@ -53,11 +54,14 @@ func (s *samples) store(js *jetstream.Service) {
 	s.gauge("store_disk_bytes", "Size of the journal and the sealed files.", float64(store.JournalBytes+store.FileBytes))
 	s.gauge("store_full", "Whether publishes are refused for lack of disk space.", boolValue(store.Full))
 	s.gauge("store_damaged_files", "Sealed files that failed a check.", float64(len(store.Damaged)))
+	s.counter("store_healed_files_total", "Damaged or missing files that were fetched from other replicas.", float64(store.Healed))
+	s.counter("store_hash_mismatches_total", "Sealed files whose contents differed between replicas.", float64(store.Mismatches))
 }
 
 // streams emits the series of the largest streams.
 func (s *samples) streams(list []*streamRow) {
-	s.gauge("streams", "Streams, including buckets.", float64(len(list)))
+	list = slices.DeleteFunc(list, func(st *streamRow) bool { return !st.Leads })
+	s.gauge("streams", "Streams that this server leads, including buckets.", float64(len(list)))
 	slices.SortStableFunc(list, func(a, b *streamRow) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	for _, st := range firstOf(list, maxLabeled) {
 		if !utf8.ValidString(st.Stream) {
@@ -74,7 +78,7 @@ func (s *samples) streams(list []*streamRow) {
 // consumers emits the series of the durable consumers that are furthest behind. Other consumers have random names,
 // each of which would leave series behind in Prometheus.
 func (s *samples) consumers(list []*consumerRow) {
-	s.gauge("consumers", "Consumers of all streams.", float64(len(list)))
+	s.gauge("consumers", "Consumers of the streams that this server leads.", float64(len(list)))
 	list = slices.DeleteFunc(list, func(c *consumerRow) bool {
 		return !c.durable || !utf8.ValidString(c.Stream) || !utf8.ValidString(c.Consumer)
 	})

@@ -7,7 +7,8 @@ import (
 	"shoal/streams/api"
 )
 
-// streamSample lists all streams and consumers at one time, for the metrics and the dashboard.
+// streamSample lists streams and consumers at one time, for the metrics and the dashboard. It leaves out the streams
+// that another server leads.
 type streamSample struct {
 	at        time.Time
 	streams   []*streamRow
@@ -33,6 +34,9 @@ type streamRow struct {
 	SourceLag uint64        `json:"source_lag"`
 	Problem   string        `json:"problem,omitempty"` // of a mirror or source
 	Rate      float64       `json:"rate"`              // messages stored per second
+
+	Leads   bool             `json:"leads"`
+	Cluster *api.ClusterInfo `json:"cluster,omitempty"`
 
 	lastSeq uint64
 }
@@ -61,7 +65,10 @@ func sampleStreams(js *jetstream.Service) (*streamSample, error) {
 	accounts, err := js.Report(jetstream.ReportOptions{Progress: true})
 	for _, a := range accounts {
 		for _, st := range a.Streams {
-			s.addStream(a.Name, st.StreamInfo)
+			if !st.Leads && st.Cluster != nil && st.Cluster.Leader != "" {
+				continue
+			}
+			s.addStream(a.Name, &st)
 			for _, c := range st.Progress {
 				s.addConsumer(rowName{a.Name, st.Config.Name, c.Name}, &c)
 			}
@@ -77,7 +84,7 @@ func (s *streamSample) age(t time.Time) time.Duration {
 	return max(s.at.Sub(t), 1)
 }
 
-func (s *streamSample) addStream(account string, info *api.StreamInfo) {
+func (s *streamSample) addStream(account string, info *jetstream.StreamReport) {
 	c, state := &info.Config, &info.State
 	share := func(used uint64, limit int64) float64 {
 		if limit <= 0 {
@@ -88,7 +95,7 @@ func (s *streamSample) addStream(account string, info *api.StreamInfo) {
 	row := &streamRow{
 		rowName: rowName{Account: account, Stream: c.Name}, Storage: c.Storage, Retention: c.Retention,
 		Messages: state.Msgs, Bytes: state.Bytes, Consumers: state.Consumers, Idle: s.age(state.LastTime), lastSeq: state.LastSeq,
-		Fill: max(share(state.Msgs, c.MaxMsgs), share(state.Bytes, c.MaxBytes)),
+		Fill: max(share(state.Msgs, c.MaxMsgs), share(state.Bytes, c.MaxBytes)), Leads: info.Leads, Cluster: info.Cluster,
 	}
 	for _, source := range append([]*api.SourceInfo{info.Mirror}, info.Sources...) {
 		if source == nil {

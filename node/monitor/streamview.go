@@ -45,6 +45,8 @@ type streamView struct {
 	Totals    *streamTotals  `json:"totals,omitempty"` // nil if the server serves no streams
 	Streams   []*streamRow   `json:"streams,omitempty"`
 	Consumers []*consumerRow `json:"consumers,omitempty"`
+
+	Replication *replicationView `json:"replication,omitempty"` // nil outside a cluster
 }
 
 type streamTotals struct {
@@ -119,7 +121,9 @@ func (r *streamRates) update(s *streamSample, summary jetstream.Summary) {
 		if before, ok := base.counts[st.rowName]; ok && t.HasRates {
 			st.Rate = perSecond(st.lastSeq, before.total, passed)
 		}
-		t.Messages += st.Messages
+		if st.Leads {
+			t.Messages += st.Messages
+		}
 		t.Stored += st.Rate
 	}
 	for _, c := range s.consumers {
@@ -186,6 +190,10 @@ func (m *Monitor) answerStreams(_ context.Context, _ string, body json.RawMessag
 	}
 	for _, w := range m.storeWarnings() {
 		v.Problems = append(v.Problems, w.Text)
+	}
+	if c := js.Cluster(); c != nil && js.Err() == nil {
+		r := c.Report()
+		v.Replication = &replicationView{r.Condition(), r.Nodes}
 	}
 	s, totals, err := m.streamRates.get(js)
 	if err != nil {

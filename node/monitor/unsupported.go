@@ -25,5 +25,5 @@ type Gatewayz struct {
 func (m *Monitor) Gatewayz() Gatewayz { return Gatewayz{header: m.header()} }
 
 func (h *Handler) raftz(w http.ResponseWriter, _ *http.Request) {
-	http.Error(w, "this server has no replicated streams", http.StatusNotFound)
+	http.Error(w, "/jsz?raft=1 shows the raft groups of shoal", http.StatusNotFound)
 }

@@ -135,7 +135,7 @@ func (m *Monitor) Varz() Varz {
 		TLSTimeout:       tlsTimeout(opts.TLS),
 		WriteDeadline:    opts.WriteDeadline,
 		Cluster:          m.cluster(n, &opts),
-		JetStream:        jetStreamVarz(m.jetStream()),
+		JetStream:        m.jetStreamVarz(m.jetStream()),
 		WebSocket:        webSocket(opts.WebSocket),
 		Now:              now,
 		Cores:            runtime.NumCPU(),

@@ -20,12 +20,18 @@ var serverEndpoints = map[string]endpoint{
 	"GATEWAYZ": newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Gatewayz(), nil }),
 	"LEAFZ":    newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Leafz(), nil }),
 	"ACCOUNTZ": newEndpoint(func(s *Service, _ *request, o monitor.AccountzOptions) (any, error) { return s.monitor.Accountz(o) }),
-	"JSZ":      newEndpoint(func(s *Service, _ *request, o monitor.JszOptions) (any, error) { return s.monitor.Jsz(o) }),
+	"JSZ": newEndpoint(func(s *Service, _ *request, o monitor.JszOptions) (any, error) {
+		z, err := s.monitor.Jsz(o)
+		if err == monitor.ErrNotLeader {
+			err = errNoResponse
+		}
+		return z, err
+	}),
 	"HEALTHZ": newEndpoint(func(s *Service, _ *request, o monitor.HealthzOptions) (any, error) {
 		return s.monitor.Healthz(o), nil
 	}),
 	"EXPVARZ": newEndpoint(func(s *Service, _ *request, _ struct{}) (any, error) { return s.monitor.Expvarz(), nil }),
-	// shoal has neither these internal queues nor replicated streams.
+	// These show internals of nats-server. JSZ shows the raft groups of shoal.
 	"IPQUEUESZ": newEndpoint(func(*Service, *request, struct{}) (any, error) { return struct{}{}, nil }),
 	"RAFTZ":     newEndpoint(func(*Service, *request, struct{}) (any, error) { return struct{}{}, nil }),
 

@@ -3,6 +3,8 @@
 import { ago, byID, bytes, count, element, fill, rtt, setLive, shortKey, sum, svgElement } from "./common.js";
 
 const maxPoints = 60; // in a trend
+const maxRows = 100;
+// The states of consumers, most urgent first.
 const stateClasses = { "falling behind": "failed", stalled: "failed", behind: "suspect", "catching up": "away", paused: "left", "up to date": "ok" };
 
 let trends = new Map(); // recent values of the rows that are shown
@@ -34,10 +36,33 @@ function explain(c) {
   return reasons.join(", ");
 }
 
+// replicaState counts the current replicas of a stream, and names the others.
+function replicaState(s) {
+  if (!s.leads) return ["no leader", "state failed"];
+  const followers = s.cluster?.replicas ?? [], all = followers.length + 1;
+  const late = followers.filter(r => !r.current).map(r => r.name + (r.offline ? " offline" : " behind"));
+  if (late.length) return [`${all - late.length} of ${all}, ${late.join(", ")}`, "state suspect"];
+  return s.cluster?.desired ? [`${all}, moving`, "state away"] : [String(all), "state ok"];
+}
+
+// merge keeps the most urgent rows of all servers. Several servers report a stream whose leader is missing or changes.
+const merge = (rows, byUrgency) => [...new Map(rows.map(row => [keyOf(row), row])).values()].sort(byUrgency).slice(0, maxRows);
+const isTroubled = s => Boolean(s.problem) || replicaState(s)[1] !== "state ok";
+const rank = c => Object.keys(stateClasses).indexOf(c.state);
+const byName = (a, b) => keyOf(a).localeCompare(keyOf(b), "en", { numeric: true });
+
 // A column has a title, a class and a function that returns its cell.
 const accountColumn = ["account", "", row => shortKey(row.account)];
-const streamColumns = [
-  ["name", "wide", s => s.stream], accountColumn,
+const replicaColumns = [["leader", "", s => s.cluster?.leader ?? ""], ["replicas", "", replicaState]];
+const nodeColumns = leader => [
+  ["name", "wide", n => n.name],
+  ["state", "", n => !n.online ? ["offline", "state failed"] : n.draining ? ["draining", "state away"] : ["online", "state ok"]],
+  ["catalog", "", n => n.online && n.name === leader ? "leader" : n.voter ? "voter" : "copy"], ["tags", "", n => (n.tags ?? []).join(", ")],
+  ["leads", "number", n => count(n.leads)], ["stores", "number", n => count(n.stores)],
+  ["files", "number", n => n.online ? bytes(n.storage) : ""], ["memory", "number", n => n.online ? bytes(n.memory) : ""],
+];
+const streamColumns = clustered => [
+  ["name", "wide", s => s.stream], accountColumn, ...clustered ? replicaColumns : [],
   ["kind", "", s => `${s.storage}, ${s.retention}` + (s.source_lag ? `, ${count(s.source_lag)} to copy` : "")],
   ["messages", "number", s => count(s.messages)], ["size", "number", s => bytes(s.bytes)],
   ["of limit", "number", s => s.fill < 0 ? "" : Math.round(100 * s.fill) + " %"], ["consumers", "number", s => count(s.consumers)],
@@ -73,15 +98,20 @@ function showTotals(total, peak) {
 
 function show(views) {
   const serving = views.filter(v => v.totals);
-  const total = key => sum(serving, v => v.totals[key]);
-  // The server selects the busiest streams. Sorting them by name keeps the rows in place.
-  const streams = views.flatMap(v => v.streams ?? []).sort((a, b) => keyOf(a).localeCompare(keyOf(b), "en", { numeric: true }));
-  const consumers = views.flatMap(v => v.consumers ?? []);
+  // The leader of the catalog knows the cluster best.
+  const cluster = (views.find(v => v.replication?.catalog_leader === v.server) ?? views.find(v => v.replication))?.replication;
+  const total = key => key === "streams" && cluster ? cluster.streams : sum(serving, v => v.totals[key]);
+  // Sorting the busiest streams by name keeps the rows in place.
+  const streams = merge(views.flatMap(v => v.streams ?? []).sort((a, b) => a.leads - b.leads),
+    (a, b) => isTroubled(b) - isTroubled(a) || b.rate - a.rate || b.bytes - a.bytes).sort(byName);
+  const consumers = merge(views.flatMap(v => v.consumers ?? []),
+    (a, b) => rank(a) - rank(b) || (a.state === "up to date" ? 0 : b.age - a.age) || byName(a, b));
   hasRates = serving.every(v => v.totals.has_rates);
   trends = new Map([...streams, ...consumers].map(row => [
     keyOf(row), !hasRates ? [] : [...trends.get(keyOf(row)) ?? [], row.consumer ? backlog(row) : row.rate].slice(-maxPoints),
   ]));
   const problems = [
+    ...cluster?.problems ?? [],
     ...views.flatMap(v => (v.problems ?? []).map(text => `${v.server}: ${text}`)),
     ...streams.filter(s => s.problem).slice(0, 3).map(s => `Stream ${s.stream} ${s.problem}`),
     ...consumers.filter(c => stateClasses[c.state] === "failed").slice(0, 3)
@@ -90,13 +120,15 @@ function show(views) {
   byID("alerts").hidden = problems.length === 0;
   byID("alert-list").replaceChildren(...problems.map(text => element("li", text, { class: "bad" })));
   byID("off").hidden = views.length > 0;
-  byID("where").textContent = serving.length ? "streams on " + serving.map(v => v.server).join(", ") : "";
+  byID("where").textContent = !serving.length ? "" : "streams on " + (serving.length > 1 ? serving.length + " servers" : serving[0].server);
   for (const section of document.querySelectorAll(".served")) section.hidden = serving.length === 0;
   const shown = streams.length === total("streams") && consumers.length === total("consumers") ? "" :
     `${streams.length} of ${total("streams")} streams, ${consumers.length} of ${total("consumers")} consumers`;
   if (byID("shown").textContent !== shown) byID("shown").textContent = shown;
   showTotals(total, key => Math.max(0, ...serving.map(v => v.totals[key])));
-  showTable("streams", streamColumns, streams);
+  byID("replication").hidden = !cluster;
+  if (cluster) showTable("nodes", nodeColumns(cluster.catalog_leader), cluster.nodes.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true })));
+  showTable("streams", streamColumns(cluster), streams);
   showTable("consumers", consumerColumns, consumers);
 }
 
