@@ -2,11 +2,11 @@ package clustertest
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 
 	"shoal/streams/cluster"
+	"shoal/streams/disk"
 	"shoal/streams/disk/disktest"
 )
 
@@ -17,6 +17,9 @@ type Node struct {
 	Options cluster.Options // Start sets the name, disk, log, Dial and MayFound
 	Seeded  bool            // it founds no cluster until it has a route
 	Island  int             // only nodes of one island have routes to each other; see [Cluster.Route]
+
+	// WrapFS, if set, puts a layer between the node and its disk.
+	WrapFS func(disk.FS) disk.FS
 
 	owner    *Cluster
 	running  atomic.Pointer[cluster.Cluster]
@@ -32,6 +35,9 @@ func (n *Node) Start() {
 	c, o := n.owner, n.Options
 	log := slog.New(slog.NewTextHandler(&c.log, nil)).With("node", n.Name)
 	o.Name, o.Dial, o.Engine.FS, o.Engine.Log = n.Name, c.Network.Dialer(n.Name), n.Disk.FS(), log
+	if n.WrapFS != nil {
+		o.Engine.FS = n.WrapFS(o.Engine.FS)
+	}
 	if n.Seeded {
 		o.MayFound = n.hasRoute.Load
 	}
@@ -68,7 +74,7 @@ func (n *Node) end(how string, crash func()) {
 	if running == nil {
 		return
 	}
-	fmt.Fprintf(&c.log, "--- %s %s\n", how, n.Name)
+	c.Note("%s %s", how, n.Name)
 	c.Network.Listen(n.Name, nil)
 	crash()
 	running.Close() // fails after a crash
