@@ -112,6 +112,7 @@ type Engine struct {
 	replicas atomic.Pointer[[]*Replica] // sorted by group; replaced under the roster's lock
 	local    *registry
 	meter    meter
+	spaceLog spaceLog
 	failure  atomic.Pointer[error]
 	close    func() error
 }

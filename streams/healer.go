@@ -110,7 +110,7 @@ func (h *healer) heal() bool {
 func (h *healer) noteHealed(l listing) {
 	m := h.member
 	m.engine.meter.healed.Add(1)
-	m.log.Warn("replaced a damaged or missing file with a copy from another replica; check the disk", "file", m.engine.opts.FS.Path(l.ID.name(m.group)))
+	m.log.Warn("Replaced a damaged or missing file with a copy from another replica; check the disk", "file", m.engine.opts.FS.Path(l.ID.name(m.group)))
 }
 
 // fetchSnapshot selects the job's snapshot and copies the files that are not here, from several peers at once.
@@ -211,7 +211,7 @@ func (h *healer) compare() {
 		})
 		if len(theirs) > 0 && !h.differing[node] {
 			m.engine.meter.mismatches.Add(1)
-			m.log.Error("two replicas have sealed different files from the same log; check the servers' memory, and report this",
+			m.log.Error("Two replicas have sealed different files from the same log; check the servers' memory, and report this",
 				"file", a.fs.Path(theirs[0].ID.name(m.group)), "peer", strconv.FormatUint(node, 16))
 		}
 		h.differing[node] = len(theirs) > 0

@@ -112,7 +112,7 @@ func (m *member) stop() {
 	case m.store.group.Err() == nil || m.store.journal.Err() != nil:
 		m.engine.fail(m.failure)
 	default:
-		m.log.Error("a replica has stopped because its log does not fit its group; the cluster replaces it", "error", m.failure)
+		m.log.Error("A replica has stopped because its log does not fit its group; the cluster replaces it", "error", m.failure)
 	}
 	m.requestStop()
 	m.raft.Leader = 0

@@ -67,7 +67,7 @@ func (m *member) unload(reason error) {
 
 // breakDown drops a state that is unusable.
 func (m *member) breakDown(reason error) {
-	m.log.Error("a replica has stopped, and repairs itself from the others", "error", reason)
+	m.log.Error("A replica has stopped, and repairs itself from the others; no backup is needed while one of them is intact", "error", reason)
 	m.unload(reason)
 }
 
@@ -112,7 +112,7 @@ func (m *member) continueRepair() error {
 			return m.reload(job)
 		}
 		if r.backoff > maxRepairTicks/2 && r.backoff < maxRepairTicks { // once in a series of failures
-			m.log.Error("a replica cannot get its files from the others, and keeps trying", "error", job.err)
+			m.log.Error("A replica cannot get its files from the others, and keeps trying", "error", job.err)
 		}
 	}
 	return nil
@@ -141,7 +141,7 @@ func (m *member) reload(job *fetchJob) error {
 		return s.group.Err()
 	}
 	if m.repair.reason != errBehind {
-		m.log.Info("a replica is repaired")
+		m.log.Info("A replica is repaired")
 	}
 	m.repair.reason = nil
 	defer s.sealer.start()

@@ -155,7 +155,7 @@ func (e *Engine) recoverShared(names []string) error {
 			continue
 		}
 		if seen[id] = true; r.Dropped[id] == 0 {
-			e.opts.Log.Warn("found files of a group that this server is not in; delete them unless it joins the group again",
+			e.opts.Log.Warn("Found files of a group that this server is not in; delete them unless it joins the group again",
 				"files", e.opts.FS.Path(filePrefix(id)+"*"))
 		} else if err := removeFiles(e.opts.FS, id, func(fileID) bool { return true }); err != nil {
 			return err

@@ -3,6 +3,7 @@ package streams
 import (
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"shoal/streams/api"
@@ -17,8 +18,6 @@ type space struct {
 	least    class // the lowest class of records that is admitted
 	free     int64 // an estimate between measurements
 	measured time.Time
-	reported time.Time
-	warned   bool // the last log line said that the disk is full
 }
 
 // margin is the room in the journal that publishes leave for acknowledgements and deletions.
@@ -94,23 +93,38 @@ func (s *store) admit() error {
 	return nil
 }
 
-// setLeast reports changes between a full disk and one with space. At the edge, large publishes are refused while
-// small ones fit, so a full disk is reported at most once a minute.
 func (s *store) setLeast(least class) {
-	full, wasFull, now := least > growing, s.space.least > growing, s.replica.clock.at
+	full, wasFull := least > growing, s.space.least > growing
 	if s.space.least = least; full != wasFull {
 		s.replica.queue.frugal.Store(full)
 		signal(s.sealer.wake)
 	}
-	switch {
-	case full && !s.space.warned && now.Sub(s.space.reported) >= time.Minute:
-		s.space.warned, s.space.reported = true, now
-		s.replica.log.Error("the disk is full: streams refuse publishes until space is freed or messages are deleted", "dir", s.opts.FS.Path(""))
-		if s.opts.OnFull != nil {
-			s.opts.OnFull()
-		}
-	case !full && s.space.warned:
-		s.space.warned = false
-		s.replica.log.Info("the disk has space again: streams accept publishes", "dir", s.opts.FS.Path(""))
+	if e := s.replica.engine; (full || wasFull) && e.logSpace() && e.opts.OnFull != nil {
+		e.opts.OnFull()
 	}
+}
+
+// spaceLog is what the log has said about the disk, which all replicas share.
+type spaceLog struct {
+	mu     sync.Mutex // guards the fields below
+	isFull bool
+	at     time.Time // of the last line about a full disk
+}
+
+// logSpace logs changes between a full disk and one with space, and reports whether it has logged a full one. At the
+// edge, large publishes are refused while small ones fit, so that happens at most once a minute.
+func (e *Engine) logSpace() bool {
+	l := &e.spaceLog
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch full := slices.ContainsFunc(e.Replicas(), func(r *Replica) bool { return r.queue.frugal.Load() }); {
+	case full && !l.isFull && time.Since(l.at) >= time.Minute:
+		l.isFull, l.at = true, time.Now()
+		e.opts.Log.Error("the disk is full: streams refuse publishes until space is freed or messages are deleted", "dir", e.opts.FS.Path(""))
+		return true
+	case !full && l.isFull:
+		l.isFull = false
+		e.opts.Log.Info("the disk has space again: streams accept publishes", "dir", e.opts.FS.Path(""))
+	}
+	return false
 }
