@@ -19,6 +19,7 @@ import (
 
 // options holds the command-line flags.
 type options struct {
+	streams  bool
 	quick    bool
 	list     bool
 	only     *regexp.Regexp
@@ -38,13 +39,21 @@ func main() {
 		fmt.Fprintln(os.Stderr, "chaos:", err)
 		os.Exit(2)
 	}
+	if o.list && o.streams {
+		listStreams()
+		return
+	}
 	if o.list {
 		for _, s := range scenarios(o) {
 			fmt.Printf("%-14s %s\n", s.name, s.description)
 		}
 		return
 	}
-	if err := run(o); err != nil {
+	measure := run
+	if o.streams {
+		measure = runStreams
+	}
+	if err := measure(o); err != nil {
 		fmt.Fprintln(os.Stderr, "chaos:", err)
 		os.Exit(1)
 	}
@@ -54,6 +63,7 @@ func parseFlags(args []string) (options, error) {
 	var o options
 	var only, servers string
 	fs := flag.NewFlagSet("chaos", flag.ContinueOnError)
+	fs.BoolVar(&o.streams, "streams", false, "the scenarios for replicated streams: one run each, --fault (15s; 5s with --quick) is the\nlength of every fault, and --patience (1m) limits the wait for the cluster to heal")
 	fs.BoolVar(&o.quick, "quick", false, "one run with shorter faults; nats-server may not detect them in time")
 	fs.BoolVar(&o.list, "list", false, "print the scenarios and exit")
 	fs.StringVar(&only, "only", "", "only the scenarios whose name matches this `regexp`")
@@ -100,6 +110,14 @@ func parseFlags(args []string) (options, error) {
 			}
 		}
 	}
+	if o.streams {
+		if o.settings.Split != 0 {
+			return o, errors.New("with --streams, --fault sets the length of a partition")
+		}
+		choose(&o.settings.Fault, 5*time.Second, 15*time.Second)
+		choose(&o.settings.DetectTimeout, time.Minute, time.Minute)
+		o.runs = max(o.runs, 1)
+	}
 	choose(&o.settings.Split, 10*time.Second, time.Minute)
 	choose(&o.settings.Fault, 10*time.Second, time.Minute)
 	choose(&o.settings.DetectTimeout, 10*time.Second, 100*time.Second)
@@ -129,6 +147,19 @@ func contestant(name, profile string) (chaos.Contestant, error) {
 	return chaos.Contestant{}, fmt.Errorf("unknown server %q: use shoal, nats-server or shoal-routes", name)
 }
 
+// build builds the selected servers in dir, which also gets their temporary files.
+func build(o options, dir string) (contestants []chaos.Contestant, err error) {
+	broker.UseBuildDir(dir)
+	for _, name := range o.servers {
+		c, _ := contestant(name, o.profile)
+		if _, err := c.Kind.Binary(); err != nil {
+			return nil, err
+		}
+		contestants = append(contestants, c)
+	}
+	return contestants, os.Setenv("TMPDIR", dir)
+}
+
 func run(o options) error {
 	if err := lab.Check(); err != nil {
 		return fmt.Errorf("cannot make the networks: %w", err)
@@ -146,17 +177,8 @@ func run(o options) error {
 		os.RemoveAll(files)
 		os.Exit(130)
 	}()
-	broker.UseBuildDir(files)
-	var contestants []chaos.Contestant
-	for _, name := range o.servers {
-		c, _ := contestant(name, o.profile)
-		if _, err := c.Kind.Binary(); err != nil {
-			return err
-		}
-		contestants = append(contestants, c)
-	}
-	// Put the servers' temporary files in the same directory.
-	if err := os.Setenv("TMPDIR", files); err != nil {
+	contestants, err := build(o, files)
+	if err != nil {
 		return err
 	}
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shoal/compat/internal/ledger"
 	"shoal/compat/internal/streamload"
 )
 
@@ -25,7 +26,7 @@ type load struct {
 	crashing atomic.Bool // broken connections are expected
 }
 
-func startLoad(ctx context.Context, addr string, ledgers []*ledger) *load {
+func startLoad(ctx context.Context, addr string, streams []*stream) *load {
 	ld := &load{results: make(chan error)}
 	start := func(client func(*streamload.Conn) error) {
 		ld.clients++
@@ -37,14 +38,14 @@ func startLoad(ctx context.Context, addr string, ledgers []*ledger) *load {
 			ld.results <- err
 		}()
 	}
-	for _, l := range ledgers {
+	for _, s := range streams {
 		for p := range publishers {
-			start(func(c *streamload.Conn) error { return publish(c, l, p, &ld.stopping) })
+			start(func(c *streamload.Conn) error { return publish(c, s, p, &ld.stopping) })
 		}
-		if l.hasConsumer() {
+		if s.hasConsumer() {
 			start(func(c *streamload.Conn) (err error) {
 				for err == nil && !ld.stopping.Load() {
-					err = pull(c, l, true)
+					err = pull(c, s, true)
 				}
 				return err
 			})
@@ -71,11 +72,11 @@ func withConn(ctx context.Context, addr string, use func(*streamload.Conn) error
 }
 
 // publish sends each message once, so a second copy is always the server's fault.
-func publish(c *streamload.Conn, l *ledger, publisher int, stopping *atomic.Bool) error {
+func publish(c *streamload.Conn, s *stream, publisher int, stopping *atomic.Bool) error {
 	for waiting := 0; ; waiting-- {
-		for ; waiting < l.window && !stopping.Load(); waiting++ {
-			id := l.nextID(publisher)
-			c.Send(l.subject(id), id, l.payload(id))
+		for ; waiting < s.window && !stopping.Load(); waiting++ {
+			id := s.NextID(publisher)
+			c.Send(s.subject(id), id, s.payload(id))
 		}
 		if waiting == 0 {
 			return nil
@@ -84,31 +85,31 @@ func publish(c *streamload.Conn, l *ledger, publisher int, stopping *atomic.Bool
 		case err != nil:
 			return err
 		case m.StoredAt() != 0:
-			l.acknowledge(m.Token(), m.StoredAt())
+			s.Acknowledge(m.Token(), m.StoredAt())
 		case streamload.NumberAfter(m.Payload, `"err_code":`) == codeNoSpace:
-			l.refuse(m.Token())
+			s.Refuse(m.Token())
 			time.Sleep(time.Millisecond)
 		default:
-			return fmt.Errorf("publish to %s: %w %v", l.stream, streamload.ErrResponse, m)
+			return fmt.Errorf("publish to %s: %w %v", s.name, streamload.ErrResponse, m)
 		}
 	}
 }
 
 // pull fetches one batch. Each acknowledgement asks for a confirmation, as AckSync does.
-func pull(c *streamload.Conn, l *ledger, leaveGaps bool) error {
-	c.Send("$JS.API.CONSUMER.MSG.NEXT."+l.stream+"."+consumerName, pullToken,
+func pull(c *streamload.Conn, s *stream, leaveGaps bool) error {
+	c.Send("$JS.API.CONSUMER.MSG.NEXT."+s.name+"."+consumerName, pullToken,
 		fmt.Appendf(nil, `{"batch":%d,"expires":%d}`, pullBatch, 50*time.Millisecond))
 	for n := 0; n < pullBatch; {
 		switch m, err := c.Next(); {
 		case err != nil || m.Status() == 408:
 			return err
 		case m.Status() != 0:
-			return fmt.Errorf("pull from %s: %w %v", l.stream, streamload.ErrResponse, m)
+			return fmt.Errorf("pull from %s: %w %v", s.name, streamload.ErrResponse, m)
 		case m.Reply == nil:
-			l.confirm(m.Token() - 1)
+			s.Confirm(m.Token() - 1)
 		default:
 			n++
-			if id := l.identify(m.Payload); l.deliver(id, leaveGaps) {
+			if id := s.identify(m.Payload); s.Deliver(id, leaveGaps) {
 				c.Respond(m, id+1, []byte("+ACK"))
 			}
 		}
@@ -117,27 +118,27 @@ func pull(c *streamload.Conn, l *ledger, leaveGaps bool) error {
 }
 
 // audit compares a stream and its consumer with the ledger. No other client may be active.
-func audit(ctx context.Context, addr string, l *ledger) error {
+func audit(ctx context.Context, addr string, s *stream) error {
 	return withConn(ctx, addr, func(c *streamload.Conn) error {
-		content, err := readAll(c, l.workload)
+		content, err := readAll(c, s.workload)
 		if err != nil {
-			return fmt.Errorf("read %s: %w", l.stream, err)
+			return fmt.Errorf("read %s: %w", s.name, err)
 		}
-		if l.compare(content); !l.hasConsumer() {
+		if s.Compare(content); !s.hasConsumer() {
 			return nil
 		}
-		if err := withConn(ctx, addr, func(worker *streamload.Conn) error { return drain(c, worker, l) }); err != nil {
-			return fmt.Errorf("drain %s: %w", l.stream, err)
+		if err := withConn(ctx, addr, func(worker *streamload.Conn) error { return drain(c, worker, s) }); err != nil {
+			return fmt.Errorf("drain %s: %w", s.name, err)
 		}
-		l.compareHandled(content)
+		s.CompareHandled(content)
 		return nil
 	})
 }
 
 // readAll reads a stream with direct gets, which also work on a work queue and on a full disk.
-func readAll(c *streamload.Conn, w workload) (content []stored, err error) {
+func readAll(c *streamload.Conn, w workload) (content []ledger.Stored, err error) {
 	request := func(from int) {
-		c.Send("$JS.API.DIRECT.GET."+w.stream, 0, fmt.Appendf(nil, `{"seq":%d,"batch":5000,"next_by_subj":">"}`, from))
+		c.Send("$JS.API.DIRECT.GET."+w.name, 0, fmt.Appendf(nil, `{"seq":%d,"batch":5000,"next_by_subj":">"}`, from))
 	}
 	seq := 0
 	for request(1); ; {
@@ -150,22 +151,22 @@ func readAll(c *streamload.Conn, w workload) (content []stored, err error) {
 			return nil, fmt.Errorf("%w %v", streamload.ErrResponse, m)
 		default:
 			seq = streamload.NumberAfter(m.Header, "Nats-Sequence: ")
-			content = append(content, stored{w.identify(m.Payload), seq})
+			content = append(content, ledger.Stored{ID: w.identify(m.Payload), Seq: seq})
 		}
 	}
 }
 
 // drain consumes until the consumer's backlog is empty or stops shrinking.
-func drain(c, worker *streamload.Conn, l *ledger) error {
+func drain(c, worker *streamload.Conn, s *stream) error {
 	for least, progress := -1, time.Now(); time.Since(progress) < stallTimeout; {
-		backlog, err := c.Backlog(l.stream, consumerName)
+		backlog, err := c.Backlog(s.name, consumerName)
 		if backlog == 0 {
 			return err
 		}
 		if least < 0 || backlog < least {
 			least, progress = backlog, time.Now()
 		}
-		if err := pull(worker, l, false); err != nil {
+		if err := pull(worker, s, false); err != nil {
 			return err
 		}
 	}

@@ -5,5 +5,5 @@
 // Clients publish numbered messages, consume them, and write every response of the server into a ledger. After each
 // fault an audit reads all streams and drains their consumers. docs/powercut.md describes the method.
 //
-// Start reading at faults.go, and then ledger.go.
+// Start reading at faults.go.
 package main

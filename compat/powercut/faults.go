@@ -4,10 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"time"
 
+	"shoal/compat/internal/ledger"
 	"shoal/compat/internal/streamload"
 )
 
@@ -55,10 +54,10 @@ func crashing(crash func(*trial) error) func(*trial) error {
 
 // cutPower halts the server just before its disk, because a machine without power cannot react to I/O errors.
 func (t *trial) cutPower() error {
-	if err := errors.Join(t.disk.cutPower(t.halt), t.kill()); err != nil {
+	if err := errors.Join(t.disk.CutPower(t.halt), t.kill()); err != nil {
 		return err
 	}
-	return t.disk.restorePower()
+	return t.disk.RestorePower()
 }
 
 // ballast is a stream without a ledger.
@@ -81,21 +80,21 @@ func (t *trial) fillDisk() error {
 		return err
 	}
 	var fillErr error
-	file, before := filepath.Join(t.dir, "ballast"), t.tally()
+	before := t.tally()
 	err := t.await("refusal", func() bool {
 		if t.round%2 == 0 {
-			fillErr = fill(file)
+			fillErr = t.disk.Fill()
 		} else {
 			fillErr = t.withConn(func(c *streamload.Conn) error { return addBallast(c, 1000) })
 		}
-		return t.tally()[refused] > before[refused]
+		return t.tally()[ledger.Refused] > before[ledger.Refused]
 	})
 	if err != nil {
 		return errors.Join(err, fillErr)
 	}
 	t.sleep(t.loadTime)
 	if t.round%4 >= 2 {
-		if err := errors.Join(t.disk.sync(), t.cutPower(), t.start()); err != nil {
+		if err := errors.Join(t.disk.Sync(), t.cutPower(), t.start()); err != nil {
 			return err
 		}
 	}
@@ -105,7 +104,7 @@ func (t *trial) fillDisk() error {
 	if err := t.withConn(consumeBallast); err != nil {
 		return fmt.Errorf("acknowledge on a full disk: %w", err)
 	}
-	if err := errors.Join(t.call("STREAM.MSG.DELETE."+ballast, `{"seq":2,"no_erase":true}`), t.call("STREAM.DELETE."+ballast, ""), os.RemoveAll(file)); err != nil {
+	if err := errors.Join(t.call("STREAM.MSG.DELETE."+ballast, `{"seq":2,"no_erase":true}`), t.call("STREAM.DELETE."+ballast, ""), t.disk.Free()); err != nil {
 		return err
 	}
 	return t.loadAWhile()
@@ -137,13 +136,13 @@ func (t *trial) hangDisk() error {
 	if err := errors.Join(t.withConn(createBallast), t.loadAWhile()); err != nil {
 		return err
 	}
-	err := t.disk.hang(func() error {
+	err := t.disk.Hang(func() error {
 		t.sleep(time.Second) // lets the responses to earlier writes arrive
 		before := t.tally()
 		if err := t.withConn(t.probeCore); err != nil {
 			return fmt.Errorf("core messages: %w", err)
 		}
-		if now := t.tally(); now[acknowledged] > before[acknowledged] || now[confirmed] > before[confirmed] {
+		if now := t.tally(); now[ledger.Acknowledged] > before[ledger.Acknowledged] || now[ledger.Confirmed] > before[ledger.Confirmed] {
 			return errors.New("the server acknowledged a write while its disk hung")
 		}
 		return nil

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"shoal/compat/internal/broker"
+	"shoal/compat/internal/ledger"
+	"shoal/compat/internal/loopdisk"
 )
 
 const usage = `Usage: powercut [options]
@@ -106,13 +108,13 @@ func run(ctx context.Context, opts options) (err error) {
 		return err
 	}
 	broker.UseBuildDir(dir)
-	var d *disk
+	var d *loopdisk.Disk
 	if opts.fault.diskSize > 0 {
-		if d, err = newDisk(dir, opts.fault.diskSize); err != nil {
+		if d, err = loopdisk.New(dir, opts.fault.diskSize); err != nil {
 			return fmt.Errorf("cannot run: no ext4 file system in a loop device (%w); %s", err, hint)
 		}
-		defer func() { err = errors.Join(err, d.unmount()) }()
-		dir = d.inner.dir
+		defer func() { err = errors.Join(err, d.Unmount()) }()
+		dir = d.Dir()
 	}
 	rows := [][]string{{fmt.Sprint(opts.rounds, " ", opts.fault.title), "acknowledged", "found again", "lost", "doubled",
 		"out of order", "AckSync confirmed", "delivered again", "other"}}
@@ -127,10 +129,10 @@ func run(ctx context.Context, opts options) (err error) {
 		case trialErr != nil:
 			err = errors.Join(err, trialErr)
 			continue
-		case c.name == shoal.name && total.violations() > 0:
+		case c.name == shoal.name && total.Violations() > 0:
 			err = errors.Join(err, errors.New("shoal broke a promise"))
 		}
-		rows = append(rows, append([]string{c.name}, total.cells()...))
+		rows = append(rows, append([]string{c.name}, cells(total)...))
 	}
 	if len(rows) > 1 {
 		writeTable(os.Stdout, rows)
@@ -138,9 +140,9 @@ func run(ctx context.Context, opts options) (err error) {
 	return err
 }
 
-func (t tally) cells() (cells []string) {
-	for _, n := range []int{t[acknowledged], t[acknowledged] - t[lost], t[lost], t[doubled], t[misplaced],
-		t[confirmed], t[forgotten], t[withdrawn] + t[invented] + t[skipped]} {
+func cells(t ledger.Tally) (cells []string) {
+	for _, n := range []int{t[ledger.Acknowledged], t[ledger.Acknowledged] - t[ledger.Lost], t[ledger.Lost], t[ledger.Doubled], t[ledger.Misplaced],
+		t[ledger.Confirmed], t[ledger.Forgotten], t[ledger.Withdrawn] + t[ledger.Invented] + t[ledger.Skipped]} {
 		text := strconv.Itoa(n)
 		for i := len(text) - 3; i > 0; i -= 3 {
 			text = text[:i] + "," + text[i:]

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"shoal/compat/internal/broker"
+	"shoal/compat/internal/ledger"
+	"shoal/compat/internal/loopdisk"
 	"shoal/compat/internal/streamload"
 )
 
@@ -41,7 +43,7 @@ type trial struct {
 	candidate
 	ctx      context.Context
 	dir      string
-	disk     *disk // nil if dir is an ordinary directory
+	disk     *loopdisk.Disk // nil if dir is an ordinary directory
 	loadTime time.Duration
 	progress io.Writer
 
@@ -49,15 +51,15 @@ type trial struct {
 	server    *broker.Server
 	startTime time.Duration // how long the last start took
 	load      *load
-	ledgers   []*ledger
+	streams   []*stream
 }
 
 // run injects a fault in each round, and returns the totals. It begins a new store after a violation, so that no
 // violation is counted twice.
-func (t *trial) run(inject func(*trial) error, rounds int) (total tally, err error) {
+func (t *trial) run(inject func(*trial) error, rounds int) (total ledger.Tally, err error) {
 	for t.load = new(load); t.round < rounds && err == nil; {
 		err = t.newStore()
-		for end := min(t.round+roundsPerStore, rounds); t.round < end && err == nil && t.tally().violations() == 0; {
+		for end := min(t.round+roundsPerStore, rounds); t.round < end && err == nil && t.tally().Violations() == 0; {
 			t.round++
 			if err = inject(t); err == nil {
 				err = t.audit()
@@ -69,7 +71,7 @@ func (t *trial) run(inject func(*trial) error, rounds int) (total tally, err err
 				err = fmt.Errorf("%s, round %d: %w\nThe server's log:\n%s", t.name, t.round, err, t.server.Log())
 			}
 		}
-		total.add(t.tally())
+		total.Add(t.tally())
 	}
 	return total, err
 }
@@ -78,7 +80,7 @@ func (t *trial) store() string { return filepath.Join(t.dir, "store") }
 
 // newStore starts the server on an empty store. The streams and consumers are durable before the load begins.
 func (t *trial) newStore() error {
-	t.ledgers = nil
+	t.streams = nil
 	if err := os.RemoveAll(t.store()); err != nil {
 		return err
 	}
@@ -89,10 +91,10 @@ func (t *trial) newStore() error {
 		if err := t.withConn(w.create); err != nil {
 			return err
 		}
-		t.ledgers = append(t.ledgers, &ledger{workload: w})
+		t.streams = append(t.streams, &stream{w, ledger.New(ledger.Options{Publishers: publishers, IsQueue: w.isQueue, Keys: w.keys})})
 	}
 	if t.disk != nil {
-		return t.disk.sync()
+		return t.disk.Sync()
 	}
 	return nil
 }
@@ -125,15 +127,15 @@ func (t *trial) halt() error {
 func (t *trial) kill() error {
 	t.load.crashing.Store(true)
 	err := errors.Join(t.server.Kill(), t.load.stop())
-	for _, l := range t.ledgers {
-		l.crashed()
+	for _, s := range t.streams {
+		s.Crashed()
 	}
 	return err
 }
 
 // startLoad starts the clients and waits until they make progress.
 func (t *trial) startLoad() error {
-	t.load = startLoad(t.ctx, t.server.Addr, t.ledgers)
+	t.load = startLoad(t.ctx, t.server.Addr, t.streams)
 	return t.awaitProgress()
 }
 
@@ -141,23 +143,23 @@ func (t *trial) awaitProgress() error {
 	before := t.tally()
 	return t.await("acknowledgements", func() bool {
 		now := t.tally()
-		return now[acknowledged] > before[acknowledged] && now[confirmed] > before[confirmed]
+		return now[ledger.Acknowledged] > before[ledger.Acknowledged] && now[ledger.Confirmed] > before[ledger.Confirmed]
 	})
 }
 
 // audit stops the load and checks all streams.
 func (t *trial) audit() error {
 	err := t.load.stop()
-	for _, l := range t.ledgers {
-		err = errors.Join(err, audit(t.ctx, t.server.Addr, l))
+	for _, s := range t.streams {
+		err = errors.Join(err, audit(t.ctx, t.server.Addr, s))
 	}
 	return err
 }
 
 // tally returns the counters of the current store.
-func (t *trial) tally() (sum tally) {
-	for _, l := range t.ledgers {
-		sum.add(l.tally())
+func (t *trial) tally() (sum ledger.Tally) {
+	for _, s := range t.streams {
+		sum.Add(s.Tally())
 	}
 	return sum
 }

@@ -6,17 +6,19 @@ import (
 	"fmt"
 	"time"
 
+	"shoal/compat/internal/ledger"
 	"shoal/compat/internal/streamload"
 )
 
 const (
+	publishers   = 2 // for each stream
 	consumerName = "worker"
 	ackWait      = 200 * time.Millisecond
 )
 
 // workload describes a stream and its messages.
 type workload struct {
-	stream  string
+	name    string
 	window  int // unacknowledged publishes of each publisher
 	maxSize int
 	isQueue bool // acknowledged messages are removed
@@ -25,31 +27,37 @@ type workload struct {
 	keys int
 }
 
+// stream is a workload and the server's promises for it.
+type stream struct {
+	workload
+	*ledger.Ledger
+}
+
 // The large values make the servers rotate, compact and delete files even in short rounds.
 var workloads = []workload{
-	{stream: "LOG", window: 16, maxSize: 256},
-	{stream: "JOBS", window: 4, maxSize: 1 << 10, isQueue: true},
-	{stream: "VALUES", window: 2, maxSize: 64 << 10, keys: 32 * publishers},
+	{name: "LOG", window: 16, maxSize: 256},
+	{name: "JOBS", window: 4, maxSize: 1 << 10, isQueue: true},
+	{name: "VALUES", window: 2, maxSize: 64 << 10, keys: 32 * publishers},
 }
 
 func (w workload) hasConsumer() bool { return w.keys == 0 }
 
 func (w workload) create(c *streamload.Conn) error {
-	settings := fmt.Sprintf(`"subjects":["%s.*"],"allow_direct":true`, w.stream)
+	settings := fmt.Sprintf(`"subjects":["%s.*"],"allow_direct":true`, w.name)
 	if w.isQueue {
 		settings += `,"retention":"workqueue"`
 	}
 	if w.keys > 0 {
 		settings += `,"max_msgs_per_subject":1`
 	}
-	if err := c.CreateStream(w.stream, settings); err != nil || !w.hasConsumer() {
+	if err := c.CreateStream(w.name, settings); err != nil || !w.hasConsumer() {
 		return err
 	}
-	return c.CreateConsumer(w.stream, consumerName, fmt.Sprintf(`"ack_wait":%d`, ackWait), `"max_ack_pending":-1`)
+	return c.CreateConsumer(w.name, consumerName, fmt.Sprintf(`"ack_wait":%d`, ackWait), `"max_ack_pending":-1`)
 }
 
 func (w workload) subject(id int) string {
-	return fmt.Sprint(w.stream, ".", id%max(w.keys, publishers))
+	return fmt.Sprint(w.name, ".", id%max(w.keys, publishers))
 }
 
 // payload returns the content of a message: its ID, repeated a varying number of times.

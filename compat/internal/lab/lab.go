@@ -40,6 +40,10 @@ type Options struct {
 	// Join is the flag that names the seed node. The default is --join for shoal and --routes for
 	// nats-server.
 	Join string
+	// Seeds makes every node name this many first nodes. By default, the first node is the seed and names none.
+	Seeds int
+	// Config returns the text of a node's config file. It may be nil.
+	Config func(name string) string
 	// Cables inserts a relay between each node and its bridge. [Node.Break] requires it.
 	Cables bool
 }
@@ -78,7 +82,7 @@ func New(o Options) (_ *Lab, err error) {
 		return nil, err
 	}
 	for i := range o.Nodes {
-		n := &Node{Name: fmt.Sprintf("node-%d", i+1), IP: fmt.Sprintf("10.77.0.%d", i+1), kind: o.Kind, right: i >= o.Nodes/2}
+		n := &Node{Name: fmt.Sprintf("node-%d", i+1), IP: address(i), kind: o.Kind, right: i >= o.Nodes/2}
 		if n.namespace, err = NewNamespace(); err != nil {
 			return nil, err
 		}
@@ -87,12 +91,11 @@ func New(o Options) (_ *Lab, err error) {
 			"-a", "0.0.0.0", "-p", clientPort, "-m", monitorPort, "-n", n.Name,
 			"--cluster", "nats://" + credentials + "0.0.0.0:" + clusterPort, "--cluster_name", "lab",
 		}, o.Flags...)
-		if i > 0 {
-			first := l.Nodes[0].IP + ":" + clusterPort
-			if o.Join == "--routes" {
-				first = credentials + first // --join needs no credentials in the URL
-			}
-			n.flags = append(n.flags, o.Join, "nats://"+first)
+		if i > 0 || o.Seeds > 0 {
+			n.flags = append(n.flags, o.Join, o.seedURLs(credentials))
+		}
+		if o.Config != nil {
+			n.config = o.Config(n.Name)
 		}
 		if err := l.connect(n, fmt.Sprintf("port%d", i+1), o.Cables); err != nil {
 			return nil, err
@@ -104,6 +107,20 @@ func New(o Options) (_ *Lab, err error) {
 		}
 	}
 	return l, nil
+}
+
+// address returns the IP address of the node with index i.
+func address(i int) string { return fmt.Sprintf("10.77.0.%d", i+1) }
+
+func (o Options) seedURLs(credentials string) string {
+	if o.Join != "--routes" {
+		credentials = "" // --join needs none in the URL
+	}
+	var urls []string
+	for i := range max(o.Seeds, 1) {
+		urls = append(urls, "nats://"+credentials+address(i)+":"+clusterPort)
+	}
+	return strings.Join(urls, ",")
 }
 
 // connect joins a node to its bridge.
@@ -137,12 +154,20 @@ func macAddress(ip string) string {
 const manyNodes = 20
 
 // addARPEntries gives every node a static ARP entry for every other node.
-func (l *Lab) addARPEntries() error {
+func (l *Lab) addARPEntries() error { return l.Drop(func(_, _ *Node) bool { return false }) }
+
+// Drop silently discards the packets between the selected nodes, and lets all others pass. The sender gets an ARP entry
+// with an address that nobody has.
+func (l *Lab) Drop(selected func(from, to *Node) bool) error {
 	for _, n := range l.Nodes {
 		var lines []string
 		for _, other := range l.Nodes {
+			mac := macAddress(other.IP)
+			if selected(n, other) {
+				mac = macAddress("0.0.0.0")
+			}
 			if other != n {
-				lines = append(lines, fmt.Sprintf("neigh add %s lladdr %s dev eth0 nud permanent", other.IP, macAddress(other.IP)))
+				lines = append(lines, fmt.Sprintf("neigh replace %s lladdr %s dev eth0 nud permanent", other.IP, mac))
 			}
 		}
 		if err := n.namespace.IP(lines...); err != nil {

@@ -2,8 +2,8 @@ package lab
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"strconv"
@@ -31,6 +31,7 @@ type Node struct {
 
 	kind      broker.Kind
 	flags     []string
+	config    string
 	right     bool // on the right bridge
 	namespace *Namespace
 	cable     *cable
@@ -49,7 +50,7 @@ func (n *Node) Launch() (err error) {
 		return err
 	}
 	var server *broker.Server
-	n.namespace.Do(func() { server, err = broker.Launch(n.kind, "", n.flags...) })
+	n.namespace.Do(func() { server, err = broker.Launch(n.kind, n.config, n.flags...) })
 	if err != nil {
 		return err
 	}
@@ -69,6 +70,15 @@ func (n *Node) Start() error {
 
 // WaitReady waits until a server that was launched accepts clients.
 func (n *Node) WaitReady() error { return n.server.WaitReady() }
+
+// IsStarted reports whether the server was launched and has not been ended by the caller.
+func (n *Node) IsStarted() bool { return n.server != nil }
+
+// HasCrashed reports whether the server has exited by itself.
+func (n *Node) HasCrashed() bool { return n.IsStarted() && !n.server.Alive() }
+
+// Signal sends a signal to the server and does not wait.
+func (n *Node) Signal(s os.Signal) error { return n.server.Signal(s) }
 
 // Kill ends the server as a crash would.
 func (n *Node) Kill() error { return n.detach().Kill() }
@@ -140,7 +150,7 @@ func (n *Node) Peers() (map[string]bool, error) {
 			Synchronized *bool  `json:"synchronized"`
 		} `json:"routes"`
 	}
-	if err := n.get("/routez", &answer); err != nil {
+	if err := n.Get("/routez", &answer); err != nil {
 		return nil, err
 	}
 	peers := map[string]bool{}
@@ -152,7 +162,8 @@ func (n *Node) Peers() (map[string]bool, error) {
 	return peers, nil
 }
 
-func (n *Node) get(path string, answer any) error {
+// Get decodes a monitoring page. Any status other than 200 is an error.
+func (n *Node) Get(path string, answer any) error {
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
 		DialContext: n.namespace.DialContext, DisableKeepAlives: true,
 	}}
@@ -162,7 +173,8 @@ func (n *Node) get(path string, answer any) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return errors.New(path + ": " + response.Status)
+		text, _ := io.ReadAll(response.Body)
+		return fmt.Errorf("%s of %s: %s: %.400s", path, n.Name, response.Status, strings.Join(strings.Fields(string(text)), " "))
 	}
 	return json.NewDecoder(response.Body).Decode(answer)
 }

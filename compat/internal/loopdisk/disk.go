@@ -1,4 +1,4 @@
-package main
+package loopdisk
 
 import (
 	"bytes"
@@ -52,7 +52,7 @@ func (v *volume) mount() error {
 
 // unmount retries while the volume is busy, because the kernel releases a loop device's file in the background.
 func (v *volume) unmount() error {
-	for deadline := time.Now().Add(waitTimeout); v.mounted; time.Sleep(pollInterval) {
+	for deadline := time.Now().Add(time.Minute); v.mounted; time.Sleep(5 * time.Millisecond) {
 		err := unix.Unmount(v.dir, 0)
 		if v.mounted = err != nil; v.mounted && (err != unix.EBUSY || time.Now().After(deadline)) {
 			return fmt.Errorf("unmount %s: %w", v.dir, err)
@@ -79,13 +79,13 @@ func (v *volume) open() (*os.File, error) {
 	return nil, fmt.Errorf("%s is not on the loop device of %s", v.dir, v.image)
 }
 
-// disk is a file system whose device can lose power or hang. The image of the inner volume is a file on the outer
+// Disk is a file system whose device can lose power or hang. The image of the inner volume is a file on the outer
 // volume, whose page cache plays the part of the device's write cache.
-type disk struct{ outer, inner volume }
+type Disk struct{ outer, inner volume }
 
-// newDisk creates and mounts a disk in dir, which is an absolute path without symbolic links.
-func newDisk(dir string, size int64) (*disk, error) {
-	d := &disk{
+// New creates and mounts a disk in dir, which is an absolute path without symbolic links.
+func New(dir string, size int64) (*Disk, error) {
+	d := &Disk{
 		outer: volume{image: filepath.Join(dir, "outer.img"), dir: filepath.Join(dir, "outer")},
 		inner: volume{image: filepath.Join(dir, "outer", "inner.img"), dir: filepath.Join(dir, "inner")},
 	}
@@ -93,18 +93,22 @@ func newDisk(dir string, size int64) (*disk, error) {
 		return nil, err
 	}
 	if err := d.inner.create(size); err != nil {
-		return nil, errors.Join(err, d.unmount())
+		return nil, errors.Join(err, d.Unmount())
 	}
 	return d, nil
 }
 
-func (d *disk) unmount() error { return errors.Join(d.inner.unmount(), d.outer.unmount()) }
+// Dir returns the mount point.
+func (d *Disk) Dir() string { return d.inner.dir }
 
-// sync makes everything durable that has been written so far.
-func (d *disk) sync() error { return command("sync", "-f", d.inner.dir, d.outer.dir) }
+// Unmount releases the disk. Its image stays in the directory.
+func (d *Disk) Unmount() error { return errors.Join(d.inner.unmount(), d.outer.unmount()) }
 
-// cutPower calls halt, and immediately discards all writes that are not synced, including direct ones.
-func (d *disk) cutPower(halt func() error) error {
+// Sync makes everything durable that has been written so far.
+func (d *Disk) Sync() error { return command("sync", "-f", d.inner.dir, d.outer.dir) }
+
+// CutPower calls halt, and immediately discards all writes that are not synced, including direct ones.
+func (d *Disk) CutPower(halt func() error) error {
 	root, err := d.outer.open()
 	if err != nil {
 		return err
@@ -113,9 +117,9 @@ func (d *disk) cutPower(halt func() error) error {
 	return errors.Join(halt(), os.NewSyscallError("shut down the file system", unix.IoctlSetPointerInt(int(root.Fd()), ioctlShutdown, noLogFlush)))
 }
 
-// restorePower mounts the disk again. No process may have files open on it.
-func (d *disk) restorePower() error {
-	if err := d.unmount(); err != nil {
+// RestorePower mounts the disk again. No process may have files open on it.
+func (d *Disk) RestorePower() error {
+	if err := d.Unmount(); err != nil {
 		return err
 	}
 	if err := d.outer.mount(); err != nil {
@@ -124,9 +128,9 @@ func (d *disk) restorePower() error {
 	return d.inner.mount()
 }
 
-// hang blocks all writes to the device while during runs. A separate process ends the hang when its input is closed,
+// Hang blocks all writes to the device while during runs. A separate process ends the hang when its input is closed,
 // so the device recovers even if this program is killed.
-func (d *disk) hang(during func() error) error {
+func (d *Disk) Hang(during func() error) error {
 	root, err := d.outer.open()
 	if err != nil {
 		return err
@@ -151,9 +155,14 @@ func (d *disk) hang(during func() error) error {
 	return errors.Join(err, input.Close(), thaw.Wait())
 }
 
-// fill extends a file until the disk has no free block.
-func fill(path string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+// Fill extends a file until the disk has no free block.
+func (d *Disk) Fill() error {
+	root, err := d.inner.open()
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	f, err := os.OpenFile(d.filler(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -169,3 +178,8 @@ func fill(path string) error {
 	}
 	return nil
 }
+
+// Free removes the file that Fill wrote, if there is one.
+func (d *Disk) Free() error { return os.RemoveAll(d.filler()) }
+
+func (d *Disk) filler() string { return filepath.Join(d.inner.dir, "filler") }
