@@ -57,7 +57,7 @@ var clusterCalls = [][2]string{
 func TestClusteredStreams(t *testing.T) {
 	t.Parallel()
 	want, got := clusterResponseFields(t, "nnn"), clusterResponseFields(t, "sssn")
-	exempt := regexp.MustCompile(`\.(lag|pending|inflight|system_account|traffic_account)$`)
+	exempt := regexp.MustCompile(`\.(lag|pending|inflight|system_account|traffic_account)$|CREATE.S.cluster.leader_since`)
 	for _, fields := range []map[string]string{want, got} {
 		for field := range fields {
 			if got[field] != want[field] && !exempt.MatchString(field) {

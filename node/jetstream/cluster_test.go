@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"shoal/wire/wiretest"
 )
 
 const replicated = `,"num_replicas":3,"allow_direct":true`
@@ -64,6 +67,49 @@ func TestClusterAnswersOnEachNode(t *testing.T) {
 	system.call("SERVER.REMOVE", `{"peer":"none"}`, "10044")
 	system.call("ACCOUNT.PURGE.A", "", "initiated")
 	c.call("STREAM.NAMES", "", `"total":0`)
+}
+
+func TestPlannedChanges(t *testing.T) {
+	t.Parallel()
+	list := startCluster(t)
+	c, admin, puller, pushed := list[3].join("A"), list[0].join("A"), list[1].join("A"), list[2].watch("A", "pushed")
+	again := list[3].watch("A", "again")
+	const fields = `,"republish":{"src":"S.job","dest":"again"}`
+	c.create("S", fields)
+	c.call("STREAM.CREATE.M", `{"name":"M","sources":[{"name":"S"}]}`, "did_create")
+	c.call("CONSUMER.CREATE.S.C", `{"stream_name":"S","config":{"durable_name":"C","ack_policy":"explicit","filter_subject":"S.job"}}`, "created")
+	c.call("CONSUMER.CREATE.S", `{"stream_name":"S","config":{"deliver_subject":"pushed","mem_storage":true,"filter_subject":"S.job"}}`, "created")
+	seq := 0
+	for i, change := range [][2]string{
+		{"STREAM.UPDATE.S", `{"name":"S","subjects":["S.>"],"num_replicas":3` + fields + "}"},
+		{"STREAM.LEADER.STEPDOWN.S", ""},
+		{"CONSUMER.LEADER.STEPDOWN.S.C", ""},
+		{"STREAM.UPDATE.S", `{"name":"S","subjects":["S.>"]` + fields + "}"},
+	} {
+		job, jobSeq := fmt.Sprint("job", i), seq+1
+		c.store("S.job", job, jobSeq)
+		pushed.want(job)
+		again.want(job)
+		wiretest.Eventually(t, "the job is pulled", func() bool { // the cluster may balance its leaders meanwhile
+			puller.call("CONSUMER.MSG.NEXT.S.C", "2")
+			return puller.next() == job
+		})
+		admin.call(change[0], change[1])
+		seq = jobSeq
+		for deadline := time.Now().Add(wiretest.Timeout); len(puller.inbox) == 0 && time.Now().Before(deadline); {
+			seq++
+			c.store("S.load", "", seq)
+		}
+		puller.want("Leadership Change")
+		puller.ask(ackSubject(jobSeq), "", "") // waits for the next leader
+		if got := admin.next(); strings.Contains(got, "error") {
+			t.Fatal(got)
+		}
+		c.call("CONSUMER.INFO.S.C", "", fmt.Sprintf(`"delivered":{"consumer_seq":%d…"num_ack_pending":0`, i+1))
+	}
+	c.store("S.job", "last", seq+1)
+	pushed.want("last")
+	c.await("STREAM.INFO.M", fmt.Sprintf(`"messages":%d,`, seq+1))
 }
 
 func TestFailedLeaders(t *testing.T) {

@@ -40,6 +40,8 @@ type clustered struct {
 	mesh         Mesh
 	cluster      *cluster.Cluster // set by open
 	system       *pubsub.Local    // sends advisories in the system account
+	finishing    context.Context  // ends soon after the service stops, so that the last messages reach their leaders
+	finish       context.CancelFunc
 	changes      changes
 	leadership   leadership
 	leaderless   atomic.Pointer[map[uint32]quorumLoss] // by group; only watch replaces it
@@ -49,6 +51,8 @@ type clustered struct {
 
 func newClustered(s *Service, mesh Mesh) *clustered {
 	c := &clustered{Service: s, mesh: mesh, loading: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
+	c.finishing, c.finish = context.WithCancel(context.Background())
+	context.AfterFunc(s.running, func() { time.AfterFunc(answerTimeout, c.finish) })
 	c.changes.init()
 	c.leadership.init()
 	c.leaderless.Store(new(map[uint32]quorumLoss))
@@ -84,6 +88,7 @@ func (c *clustered) open(engine streams.Options) (_ *streams.Engine, err error) 
 
 func (c *clustered) close() error {
 	defer c.system.Close()
+	c.finish()
 	return c.cluster.Close()
 }
 

@@ -127,12 +127,17 @@ func (st *stream) startConsumers() bool {
 
 // storeConsumers makes the engine know all consumers, before the retention or another node depends on them.
 func (st *stream) storeConsumers() *api.Error {
-	for _, c := range st.allConsumers() {
-		if err := c.Store(); err != nil {
-			return err
-		}
+	if st.isReplicated() {
+		return nil // they are stored from the start
 	}
-	return nil
+	list := st.allConsumers()
+	errs := make([]*api.Error, len(list))
+	var storing sync.WaitGroup
+	for i, c := range list {
+		storing.Go(func() { errs[i] = c.Store() }) // they share a sync
+	}
+	storing.Wait()
+	return cmp.Or(errs...)
 }
 
 // skipPurged moves the consumers to the first message that a purge has left.

@@ -60,26 +60,26 @@ func (c *clustered) deliver(a *account, name string, batch []message) {
 		if err != nil && !errors.Is(err, link.ErrNotSent) {
 			batch = slices.DeleteFunc(batch, a.abandon)
 		}
-		await(c.running, time.After(pause))
+		await(c.finishing, time.After(pause))
 		pause = min(2*pause, maxRetryPause)
 	}
 }
 
 func (c *clustered) findLeader(a *account, name string, deadline time.Time) (streams.NodeID, *api.Error) {
-	if c.running.Err() != nil || !time.Now().Before(deadline) {
+	if c.finishing.Err() != nil || !time.Now().Before(deadline) {
 		return 0, api.CodeUnavailable.Err()
 	}
 	if leader := c.cluster.Leader(a.name, name); leader != 0 {
 		return leader, nil
 	}
-	ctx, cancel := context.WithDeadline(c.running, deadline)
+	ctx, cancel := context.WithDeadline(c.finishing, deadline)
 	defer cancel()
 	return c.cluster.AwaitLeader(ctx, a.name, name)
 }
 
 // offer reports whether a node has taken the messages. It gives up soon after another node has become the leader.
 func (c *clustered) offer(a *account, leader streams.NodeID, e *envelope) (taken bool, _ error) {
-	ctx, cancel := c.timeout(max(time.Until(e.messages[0].deadline), 0) + answerTimeout)
+	ctx, cancel := context.WithTimeout(c.finishing, max(time.Until(e.messages[0].deadline), 0)+answerTimeout)
 	defer cancel()
 	if leader == c.cluster.ID() {
 		return c.accept(ctx, leader, e), nil
@@ -131,7 +131,7 @@ func (c *clustered) answerWithoutLeader(a *account, name string, batch []message
 		switch m := &batch[i]; {
 		case isLate && i > 0 && time.Now().Before(m.deadline):
 			return batch[i:]
-		case isLate && m.kind == kindPull && c.running.Err() == nil:
+		case isLate && m.kind == kindPull && c.finishing.Err() == nil:
 			a.endPull(string(m.reply))
 		case !m.isRequest():
 			a.disown(m.op())

@@ -41,6 +41,12 @@ func (c *clustered) startAccount(a *account) {
 
 func (c *clustered) stopAccount(a *account) {
 	c.leadership.with(func() { delete(c.leadership.accounts, a.name) })
+	for _, st := range a.streamList() {
+		st.withdraw()
+	}
+	ctx, cancel := context.WithTimeout(c.finishing, routeTimeout)
+	defer cancel()
+	c.mesh.RoundTrip(ctx, a.name, "") // takes the publishes that are on their way
 	a.intake.close()
 	for _, st := range a.streamList() {
 		if st.shut(); st.isReplicated() {

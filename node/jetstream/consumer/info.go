@@ -36,9 +36,13 @@ func (c *Consumer) Info() *api.ConsumerInfo {
 }
 
 func (c *Consumer) newInfo() *api.ConsumerInfo {
+	nodes := c.account.host.Replicas(c.stream.Name())
+	if n := c.Config().Replicas; n > 0 && nodes != nil { // clients expect as many as they have asked for
+		nodes.Replicas = nodes.Replicas[:min(n-1, len(nodes.Replicas))]
+	}
 	return &api.ConsumerInfo{
 		Stream: c.stream.Name(), Name: c.name, Created: c.created.UTC(), Config: c.Config().Reported(),
-		Cluster: c.account.host.Replicas(c.stream.Name()), Timestamp: time.Now().UTC(),
+		Cluster: nodes, Timestamp: time.Now().UTC(),
 	}
 }
 
