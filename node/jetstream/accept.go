@@ -36,11 +36,12 @@ func (c *clustered) accept(ctx context.Context, from streams.NodeID, e *envelope
 		unreachable = c.catchUp(a, e)
 	}
 	// A leader that was frozen learns here that it is deposed, so it does not answer in addition to its successor.
-	if slices.ContainsFunc(e.messages, func(m message) bool { return m.isRequest() }) && !c.syncReplica(ctx, st.Replica()) {
+	hasRequests := slices.ContainsFunc(e.messages, func(m message) bool { return m.isRequest() })
+	if hasRequests && !c.syncReplica(ctx, st.Replica()) {
 		return false
 	}
 	a.intake.with(func() {
-		if taken = st.isOpen.Load() && st.IsLeader() && ctx.Err() == nil; !taken {
+		if taken = st.isOpen.Load() && st.IsLeader() && ctx.Err() == nil && !(hasRequests && st.isDeleting.Load()); !taken {
 			return
 		}
 		op := new(wire.Op)
@@ -55,12 +56,11 @@ func (c *clustered) accept(ctx context.Context, from streams.NodeID, e *envelope
 			r.enqueue()
 		}
 		a.consumers.flush()
+		if e.messages[len(e.messages)-1].kind == kindDelete { // later requests stay in order at their entry nodes
+			st.isDeleting.Store(true)
+			st.schedule(func() { st.isDeleting.Store(false) })
+		}
 	})
-	if taken && e.messages[len(e.messages)-1].kind == kindDelete {
-		ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
-		defer cancel()
-		awaitEach(ctx, []*stream{st}, (*stream).schedule) // later requests must not overtake those that are rerouted
-	}
 	return taken
 }
 

@@ -3,6 +3,7 @@ package jetstream_test
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -140,4 +141,48 @@ func TestFailedLeaders(t *testing.T) {
 	c.want("10008")
 	c.ask("S.a", "", "Status=503")
 	c.call("DIRECT.GET.S", `{"seq":2}`, "second")
+}
+
+func TestLeaderWithHangingDisk(t *testing.T) {
+	t.Parallel()
+	list := startCluster(t)
+	c := list[3].join("A")
+	c.create("S", replicated)
+	leader, _ := list.leaderOf(c, "S")
+	elected, waiting := list[3].watch("A", "$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.S"), leader.join("A")
+	resume := sync.OnceFunc(leader.disk.Hang())
+	defer resume()
+	waiting.send("S.a", waiting.reply, "", "Nats-Msg-Id: 1")
+	elected.want(`"leader":`)
+	c = leader.watch("A", "other") // its node then knows the new subscription
+	c.send("S.a", c.reply, "", "Nats-Msg-Id: 1")
+	c.want(`"seq":1`)
+	c.call("STREAM.INFO.S", "", `"messages":1`)
+	resume()
+	c.store("S.a", "", 2)
+	if len(waiting.inbox) > 0 {
+		waiting.want(`"seq":1`) // but never an error
+	}
+}
+
+func TestOfflineStream(t *testing.T) {
+	t.Parallel()
+	list := startCluster(t)
+	c := list[3].join("A")
+	c.create("S", replicated+`,"allow_atomic":true,"allow_batched":true`)
+	c.create("O", "")
+	home, others := list.leaderOf(c, "O")
+	home.stop()
+	c = others[0].connect("A")
+	c.await("STREAM.LIST", `"missing":["O"],"offline":{"O"`)
+	c.call("STREAM.INFO.O", "", "10118")
+	c.call("STREAM.DELETE.O", "", "success")
+	c.call("STREAM.NAMES", "", `["S"]`)
+
+	c.store("S.a", "", 1)
+	c.send("S.a", "", "", "Nats-Batch-Id: b", "Nats-Batch-Sequence: 1")
+	c.send("S.a", "r.1", "", "Nats-Batch-Id: b", "Nats-Batch-Sequence: 2", "Nats-Batch-Commit: 1")
+	c.want(`"seq":3,"batch":"b"`)
+	c.send("S.a", "r.f.10.fail.1.2.$FI", "")
+	c.want(`"seq":4,"batch":"f"`)
 }

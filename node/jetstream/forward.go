@@ -77,14 +77,16 @@ func (c *clustered) findLeader(a *account, name string, deadline time.Time) (str
 	return c.cluster.AwaitLeader(ctx, a.name, name)
 }
 
-// offer reports whether a node has taken the messages. It gives up soon after another node has become the leader.
+// offer reports whether a node has taken the messages. It gives up on a silent node that no longer leads.
 func (c *clustered) offer(a *account, leader streams.NodeID, e *envelope) (taken bool, _ error) {
 	ctx, cancel := context.WithTimeout(c.finishing, max(time.Until(e.messages[0].deadline), 0)+answerTimeout)
 	defer cancel()
 	if leader == c.cluster.ID() {
 		return c.accept(ctx, leader, e), nil
 	}
-	server, err := c.callWhile(ctx, leader, methodForward, e.encode(), func() bool { return c.cluster.Leader(e.account, e.stream) == leader })
+	server, err := c.callWhile(ctx, leader, methodForward, e.encode(), func() bool {
+		return c.cluster.Leader(e.account, e.stream) == leader || c.wasHeard(leader, answerTimeout)
+	})
 	if err != nil || len(server) == 0 {
 		return false, err
 	}

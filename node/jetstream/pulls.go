@@ -129,7 +129,7 @@ func (c *clustered) checkPulls(a *account, heard map[string]time.Time, sweep boo
 			held.deposed = now
 		case isLinked && at.After(held.deposed): // the former leader runs, and ends them itself
 			p.drop(holder, func(pull) bool { return true })
-		case now.Sub(at) > silenceTimeout:
+		case now.Sub(at) > suspectTimeout:
 			p.drop(holder, func(r pull) bool {
 				if r.expires.After(now) {
 					a.endPull(r.reply)

@@ -22,6 +22,7 @@ type stream struct {
 	loaded         chan struct{} // closed when the consumers are loaded
 	isOpen, isShut atomic.Bool
 	isStopped      bool
+	isDeleting     atomic.Bool // the lane has a request to delete the stream
 	isFilling      atomic.Bool // this node receives the archive for a restore
 
 	// unacked counts the publishes that get no acknowledgement. settled is the count up to which they are applied.

@@ -36,11 +36,11 @@ func (c *clustered) survey(a *account, nodes map[streams.NodeID][]string) []surv
 	var asking sync.WaitGroup
 	answers := make([]surveyAnswer, len(nodes))
 	for i, node := range slices.Collect(maps.Keys(nodes)) {
-		question, isResponsive := survey{a.name, nodes[node]}, func() bool { return c.isResponsive(node) }
+		question, isResponsive := survey{a.name, nodes[node]}, func() bool { return c.wasHeard(node, suspectTimeout) }
 		asking.Go(func() {
 			if node == c.cluster.ID() {
 				answers[i] = c.describe(ctx, question)
-			} else if isResponsive() {
+			} else if c.wasHeard(node, silenceTimeout) {
 				body, _ := json.Marshal(question) // strings cannot fail
 				if body, err := c.callWhile(ctx, node, methodSurvey, body, isResponsive); err != nil || json.Unmarshal(body, &answers[i]) != nil {
 					answers[i] = surveyAnswer{}

@@ -12,6 +12,9 @@ import (
 
 const (
 	watchInterval = 125 * time.Millisecond
+	// suspectTimeout is the time without a sign of life after which a late answer is given up. Idle links have one
+	// each second.
+	suspectTimeout = 1200 * time.Millisecond
 	// silenceTimeout is the time without a sign of life after which no answer is expected from a node.
 	silenceTimeout = 2 * time.Second
 	// quorumTimeout is the time without a leader after which a group counts as having lost its quorum.
@@ -70,7 +73,9 @@ func (c *clustered) checkQuorums() {
 		since := cmp.Or(before[r.Group()].since, time.Now())
 		now[r.Group()] = quorumLoss{since, time.Since(since) > quorumTimeout}
 		// Of the members that are left, the one with the lowest ID reports the loss.
-		precedes := func(m streams.Member) bool { return m.ID < status.Member && c.isResponsive(streams.NodeOf(m.ID)) }
+		precedes := func(m streams.Member) bool {
+			return m.ID < status.Member && c.wasHeard(streams.NodeOf(m.ID), silenceTimeout)
+		}
 		if now[r.Group()].isLost && !before[r.Group()].isLost && !slices.ContainsFunc(status.Members, precedes) {
 			for _, handle := range r.Streams() {
 				if a := c.account(handle.Account()); a != nil {
@@ -96,10 +101,10 @@ func (c *clustered) probeSilentLeaders() {
 	}
 }
 
-// isResponsive reports whether another node has given a sign of life recently.
-func (c *clustered) isResponsive(node streams.NodeID) bool {
+// wasHeard reports whether another node has given a sign of life recently.
+func (c *clustered) wasHeard(node streams.NodeID, within time.Duration) bool {
 	for _, p := range c.cluster.Hub().Peers() {
-		if p.Node == node && p.Err == nil && time.Since(p.Heard) < silenceTimeout {
+		if p.Node == node && p.Err == nil && time.Since(p.Heard) < within {
 			return true
 		}
 	}
