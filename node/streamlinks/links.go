@@ -102,7 +102,7 @@ func (l *Links) Drain(ctx context.Context) error {
 	return nil
 }
 
-// Undrain undoes the calls of Drain whose contexts have ended, even if they have yet to run.
+// Undrain lets the node lead again. The caller first ends the context of Drain, which may have yet to run.
 func (l *Links) Undrain() {
 	l.draining.Lock()
 	defer l.draining.Unlock()

@@ -59,11 +59,11 @@ func (h *Hub) keepConnected(ctx context.Context, p *peer) {
 }
 
 func (h *Hub) dialMissing(ctx context.Context, p *peer) error {
-	waited := false
+	patient := true // the peer has dialed each lane that was left to it
 	for l := range numLanes {
-		if p.link.Load().lanes[l] == nil && !waited && h.yieldsTo(p) {
-			waited = true
+		if p.link.Load().lanes[l] == nil && patient && h.yieldsTo(p) {
 			sleep(ctx, headStart)
+			patient = p.link.Load().lanes[l] != nil
 		}
 		if p.link.Load().lanes[l] != nil || ctx.Err() != nil {
 			continue
