@@ -41,6 +41,7 @@ type options struct {
 
 	idleStreams int
 	idleSetup   time.Duration
+	warmUp      time.Duration
 }
 
 // Lock the main goroutine to the main thread. It starts all children, and each child dies with the thread
@@ -90,6 +91,7 @@ func parseFlags(args []string) (options, error) {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.BoolVar(&o.streams, "streams", false, "measure the rows for streams, about ten minutes")
 	fs.IntVar(&o.idleStreams, "idle_streams", defaultIdleStreams, "streams of the idle rows, with 50 consumers each")
+	fs.DurationVar(&o.warmUp, "warm_up", warmUpTime, "`time` that streams get publishes before the measurement")
 	fs.DurationVar(&o.idleSetup, "idle_setup", 2*time.Minute, "`time` that a server gets to create them")
 	fs.BoolVar(&o.alone, "alone", false, "with --streams: leave out nats-server, for profiling or with --before")
 	fs.BoolVar(&o.quick, "quick", false, "seven rows, three pairs, about two minutes")
@@ -128,8 +130,8 @@ func parseFlags(args []string) (options, error) {
 	case o.pairs < 1 || o.pairs > 100:
 		return o, errors.New("--pairs must be from 1 to 100")
 	}
-	if o.idleStreams < 1 || o.idleSetup <= 0 {
-		return o, errors.New("--idle_streams and --idle_setup must be positive")
+	if o.idleStreams < 1 || o.idleSetup <= 0 || o.warmUp <= 0 {
+		return o, errors.New("--idle_streams, --idle_setup and --warm_up must be positive")
 	}
 	if o.procs < 1 || o.procs > 1024 {
 		return o, errors.New("--procs must be from 1 to 1024")

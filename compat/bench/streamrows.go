@@ -63,6 +63,8 @@ var streamRows = []streamRow{
 		figures: []figure{{unit: perSecond, lazy: target{3.5, 2}}, {unit: cpuPerItem, lazy: target{0.2, 0.4}}}},
 	{name: "R3 16 clients, 100 streams", nodes: 3, run: publishing(16, 100, 128, 16),
 		figures: []figure{{unit: perSecond, lazy: target{12, 6}}, {unit: cpuPerItem}}},
+	{name: "R3 16 clients, 100 streams, window 256 each", nodes: 3, run: publishing(16, 100, 128, 256),
+		figures: []figure{{unit: perSecond, lazy: target{12, 6}}, {unit: cpuPerItem}}},
 	{name: "R3 publish 1 KiB, window 256", nodes: 3, run: publishing(1, 1, 1<<10, 256),
 		figures: []figure{{unit: perSecond, lazy: target{1, 0.8}}, {unit: cpuPerItem}}},
 	{name: "R3 publish 16 KiB, window 256", nodes: 3, run: publishing(1, 1, 16<<10, 256),
@@ -189,7 +191,7 @@ func publishing(clients, streams, size, window int) func(*trial) ([]float64, err
 			total += sum
 			return sum, err
 		}
-		if _, err := publish(warmUpTime); err != nil {
+		if _, err := publish(t.bench.opts.warmUp); err != nil {
 			return nil, err
 		}
 		values, err := t.throughput(func() (int, error) { return publish(publishTime) })
