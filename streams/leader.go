@@ -7,6 +7,9 @@ import (
 	"shoal/streams/group"
 )
 
+// maxInflight is the number of uncommitted entries at which a leader starts no further round.
+const maxInflight = 4
+
 // lead takes up or hands over the leadership, and starts a round if one is due.
 func (m *member) lead() error {
 	if m.epoch == 0 {
@@ -17,8 +20,10 @@ func (m *member) lead() error {
 		m.takeLead()
 	}
 	s := m.store
-	if m.isDue && len(m.inflight) < maxInflight && (!s.isSealerBehind() || s.sealer.stuck.Load()) {
-		m.drafts, _ = m.queue.take(m.drafts)
+	if m.isDue && m.isRoundWorthwhile() && (!s.isSealerBehind() || s.sealer.stuck.Load()) {
+		if m.drafts, _ = m.queue.take(m.drafts); len(m.drafts) > 0 {
+			m.outbox.isBusy = len(m.drafts[0].waiters) > 1
+		}
 		if m.isDue = false; m.isMajorityFull() {
 			for _, d := range m.drafts {
 				d.refuse(ordinary, api.CodeInsufficientResources.Err(), m.deferred)
@@ -130,4 +135,14 @@ func (m *member) isLogNeeded(index uint64) bool {
 		}
 	}
 	return false
+}
+
+// isRoundWorthwhile reports whether the queue may be proposed before earlier rounds are committed. It must have grown
+// to their size, or the batches would split into ever smaller ones.
+func (m *member) isRoundWorthwhile() bool {
+	size := 0
+	for _, d := range m.inflight {
+		size += d.size()
+	}
+	return len(m.inflight) < maxInflight && m.queue.queued() >= min(size, maxDraftSize)
 }

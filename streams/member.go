@@ -6,19 +6,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"shoal/streams/disk"
 	"shoal/streams/group"
 )
 
-const (
-	// maxInflight is the number of uncommitted entries at which a leader starts no further round.
-	maxInflight = 4
-	// snapshotTicks is the time after which a leader offers a snapshot again.
-	snapshotTicks = 10
-)
+// snapshotTicks is the time after which a leader offers a snapshot again.
+const snapshotTicks = 10
 
 // The flags in [group.Envelope.Health].
 const (
@@ -47,6 +42,7 @@ type member struct {
 	successor MemberID // takes the lead when the queue is empty
 	isDue     bool     // the next round has something to do
 	envelopes []group.Envelope
+	outbox    outbox
 	tasks     []*task
 	reads     reads
 	repair    repair
@@ -58,12 +54,14 @@ type peer struct {
 	heard     time.Time
 	heardTick uint64
 	health    uint8
-	offerEnd  uint64 // the tick at which a snapshot counts as lost, or 0
+	delayed   group.Message // an append that the outbox holds back
+	offerEnd  uint64        // the tick at which a snapshot counts as lost, or 0
 }
 
 func newMember(r *Replica, o ReplicaOptions) *member {
 	m := &member{Replica: r, id: o.Member, founders: o.Founders, peers: map[MemberID]*peer{}, reads: newReads()}
 	m.inbox.ready, m.healer = make(chan struct{}, 1), newHealer(m)
+	m.outbox.timer = time.NewTimer(0)
 	m.status.Store(&Status{Member: m.id})
 	return m
 }
@@ -86,6 +84,8 @@ func (m *member) run() {
 			m.isDue, m.alarm = true, time.Time{}
 		case <-m.staging.timer.C:
 			m.staging.expire()
+		case <-m.outbox.timer.C:
+			m.releaseAll()
 		case <-ticker.C:
 			err = m.tick()
 		case <-retry.C:
@@ -177,25 +177,6 @@ func (m *member) hasRoom(size int64) bool {
 	}
 	fits, _ := s.reserve(need) // The next tick finds a failed journal.
 	return fits
-}
-
-// send passes messages to the network. Without its state, a member still stores entries and votes, but does not lead.
-func (m *member) send(messages []group.Message) {
-	var health uint8
-	if m.queue.frugal.Load() {
-		health |= healthFull
-	}
-	if !m.isLoaded() {
-		health |= healthRepairing
-	}
-	for _, message := range messages {
-		if p := m.peers[message.GetTo()]; p != nil && message.GetType() == pb.MsgSnap {
-			p.offerEnd = m.ticks + snapshotTicks
-		}
-		if m.isLoaded() || raft.IsResponseMsg(message.GetType()) {
-			m.engine.opts.Network.Send(NodeOf(message.GetTo()), group.Envelope{Group: m.group, Health: health, Message: message})
-		}
-	}
 }
 
 // finish does the part of a work that follows its write. A snapshot arrives only while the state is not loaded.

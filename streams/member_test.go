@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"shoal/streams/api"
@@ -45,6 +47,35 @@ func TestTransferCommitsTheQueue(t *testing.T) {
 		check(t, old.shared().Transfer(c.soon(), 0))
 		equal(t, time.Since(start), 0)
 		c.verify(1)
+	})
+}
+
+func TestBusyLeaderSparesOneFollower(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		leader, seq := c.leader(), uint64(0)
+		burst := func() time.Duration {
+			start := time.Now()
+			seq += 2
+			leader.NewPublisher(nil).Add(leader.stream(), &Pub{Subject: fmt.Append(nil, "s.", (seq-1)%10), Payload: []byte(payloadOf(seq - 1))})
+			equal(t, leader.publish(leader.stream(), fmt.Sprint("s.", seq%10), payloadOf(seq)).Seq, seq)
+			synctest.Wait()
+			return time.Since(start)
+		}
+		quick, spare := c.nodes[1], c.nodes[2]
+		if spare.ID() < quick.ID() {
+			quick, spare = spare, quick
+		}
+		syncs := spare.Stats().Syncs
+		equal(t, burst()+burst()+burst(), 0)
+		pass(maxDelay)
+		equal(t, spare.Stats().Syncs, syncs+1)
+		equal(t, spare.stream().State().LastSeq, seq)
+
+		c.connect(quick, false)
+		equal(t, burst(), maxDelay)
+		equal(t, burst(), 0)
+		c.connect(quick, true)
+		c.verify(int(seq))
 	})
 }
 

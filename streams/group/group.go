@@ -163,8 +163,8 @@ func (g *Group) Step(m Message) {
 }
 
 // heldEntry is the type of an entry whose data waits in Group.held. Raft copies the data of each
-// proposal, and needs it only to size messages. So a group of one member proposes an empty entry, and
-// Next fills it in before anybody sees it.
+// proposal, and needs it only to size messages. So Propose passes only the position in held, and
+// Next fills the data in before anybody sees the entry.
 const heldEntry pb.EntryType = -1
 
 // Propose appends an entry to the log. It appears in Work.Apply when a majority has it on disk; a change
@@ -174,10 +174,8 @@ func (g *Group) Propose(entry []byte) error {
 		return fmt.Errorf("invalid entry size %d", len(entry))
 	}
 	return g.propose(func() error {
-		if m := g.log.members(); len(m.Voters)+len(m.Learners) > 1 {
-			return g.node.Propose(entry)
-		}
-		err := g.node.Step(&pb.Message{Type: pb.MsgProp.Enum(), From: &g.id, Entries: []*pb.Entry{{Type: heldEntry.Enum()}}})
+		stub := &pb.Entry{Type: heldEntry.Enum(), Data: le.AppendUint32(nil, uint32(len(g.held)))}
+		err := g.node.Step(&pb.Message{Type: pb.MsgProp.Enum(), From: &g.id, Entries: []*pb.Entry{stub}})
 		if err == nil {
 			g.held = append(g.held, entry)
 		}

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -46,6 +48,7 @@ func (g *Group) Next() (w Work, ok bool) {
 	}
 	err := g.guard(func() error {
 		w.ready = g.node.Ready()
+		g.fillHeld(w.ready)
 		g.addRecords(&w)
 		w.addMessages()
 		if committed := w.ready.CommittedEntries; len(committed) > 0 {
@@ -63,6 +66,22 @@ func (g *Group) Next() (w Work, ok bool) {
 	}
 	g.busy = true
 	return w, true
+}
+
+// fillHeld gives the proposed entries their data. A message may have some that a new leader has already replaced in the log.
+func (g *Group) fillHeld(ready raft.Ready) {
+	fill := func(entries []*pb.Entry) {
+		for _, e := range entries {
+			if e.GetType() == heldEntry {
+				e.Type, e.Data = nil, g.held[le.Uint32(e.Data)]
+			}
+		}
+	}
+	fill(ready.Entries)
+	for _, m := range ready.Messages {
+		fill(m.Entries)
+	}
+	g.held = slices.Delete(g.held, 0, len(g.held))
 }
 
 // proposed returns the entries that come from Propose.
@@ -99,15 +118,9 @@ func (g *Group) addRecords(w *Work) {
 	}
 	g.compact = nil
 
-	held := g.held
 	for _, e := range w.ready.Entries {
-		if e.GetType() == heldEntry {
-			e.Type, e.Data, held = nil, held[0], held[1:]
-		}
 		w.Write = append(w.Write, entryRecord(s.group, e))
 	}
-	clear(g.held)
-	g.held = g.held[:0]
 
 	if h := w.ready.HardState; !raft.IsEmptyHardState(h) {
 		s.hard = hardState{h.GetTerm(), h.GetVote(), h.GetCommit()}

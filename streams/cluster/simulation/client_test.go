@@ -86,6 +86,9 @@ func (c *client) publish(node *cluster.Cluster, s *streams.Stream) {
 	r := await(func(done func(streams.Result)) {
 		p := node.Engine().NewPublisher(func(list []streams.Result) { done(list[0]) })
 		defer p.Flush()
+		if c.sent%4 > 0 { // Several records in a round make the leader busy.
+			s.Progress("nobody", new(streams.Progress), nil)
+		}
 		if err := p.Add(s, &streams.Pub{Subject: []byte(subjectOf(c.sent)), Reply: []byte{'.'}, Payload: []byte(payloadOf(c.sent))}); err != nil {
 			done(streams.Result{Err: err})
 		}

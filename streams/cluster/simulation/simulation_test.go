@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"shoal/streams"
 	"shoal/streams/api"
 	"shoal/streams/cluster/clustertest"
 	"shoal/streams/disk"
@@ -126,6 +128,12 @@ func (h *history) verify() error {
 		}
 	}
 	err := h.CheckSettled()
+	for i := 0; i < len(h.Nodes()) && err == nil; i++ {
+		n := h.Nodes()[i]
+		if slices.ContainsFunc(n.Cluster().Engine().Replicas(), func(r *streams.Replica) bool { return len(r.Transits()) > 0 }) {
+			err = fmt.Errorf("%s has the remains of a move", n.Name)
+		}
+	}
 	for i := 0; i < len(h.clients) && err == nil; i++ {
 		err = h.clients[i].verify()
 	}
