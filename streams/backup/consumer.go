@@ -77,6 +77,6 @@ func decodeConsumer(name string, payload []byte) (*state.Consumer, error) {
 		}
 	}
 	p.Pending = slices.DeleteFunc(p.Pending, func(m state.Pending) bool { return m.Seq == 0 || m.Seq > p.Delivered.Stream })
-	slices.SortFunc(p.Pending, func(a, b state.Pending) int { return cmp.Compare(a.Seq, b.Seq) })
+	p.Pending = slices.SortedFunc(slices.Values(p.Pending), func(a, b state.Pending) int { return cmp.Compare(a.Seq, b.Seq) })
 	return &state.Consumer{Name: name, Config: j.Config, Position: p}, nil
 }
