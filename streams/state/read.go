@@ -259,7 +259,7 @@ func (st *Stream) State() api.StreamState {
 	if st.last > 0 || st.Config.FirstSeq > 0 {
 		s.FirstSeq = st.first()
 	}
-	if st.msgs > 0 {
+	if len(st.chunks) > 0 { // After a failed Apply, msgs may not fit the chunks.
 		s.FirstTime = toTime(st.chunks[0].firstTime)
 	}
 	return s

@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", 1, "number of random histories")
+	histories = flag.Int("histories", 0, "number of random histories")
 	firstSeed = flag.Int("first", 1, "seed of the first history")
 )
 
@@ -36,6 +36,15 @@ func TestSimulation(t *testing.T) {
 		})
 	}
 	t.Logf("%d histories, %d acknowledged messages", *histories, acked)
+}
+
+// TestKnownFaults runs the seeds that have found a bug.
+func TestKnownFaults(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a summary after a damaged index has interrupted an entry": 71,
+	} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { simulate(t, seed) }) })
+	}
 }
 
 // history is one run. It has episodes of random faults, and after each the cluster must heal completely.
