@@ -64,6 +64,9 @@ func (c *Cluster) submit(ctx context.Context, q *changeRequest) *api.Error {
 
 func (c *Cluster) serveChange(ctx context.Context, q changeRequest) (decision, *api.Error) {
 	plan := func(p *catalog.Planner) (catalog.Step, *api.Error) {
+		if p.Groups[catalog.GroupID] == nil { // the founder has not recorded itself yet
+			return catalog.Step{}, unavailable()
+		}
 		if q.Op == opRemoveNode {
 			return p.RemoveNode(q.Peer)
 		}

@@ -21,7 +21,9 @@ func wantReplicated(t *testing.T, c *clustertest.Cluster, name string, replicas 
 
 func TestGoneNodeIsReplacedAndMayReturn(t *testing.T) {
 	for _, isCut := range []bool{false, true} {
-		scenario(t, 6, func(t *testing.T, c *clustertest.Cluster) {
+		scenario(t, 0, func(t *testing.T, c *clustertest.Cluster) {
+			c.Options.Engine.Tick = 150 * time.Millisecond
+			c.Grow(6)
 			fill(c, "S", 3)
 			c.Settle()
 			gone := c.LeaderOf("S")
@@ -165,6 +167,7 @@ func TestLostStreamsStayOfflineUntilDeleted(t *testing.T) {
 func TestRemovedNodesShrinkTheCatalog(t *testing.T) {
 	scenario(t, 4, func(t *testing.T, c *clustertest.Cluster) {
 		fill(c, "S", 2)
+		fill(c, "LOCAL", 1)
 		wantCode(t, c.Any().RemoveNode(c.Context(), "nobody"), api.CodeServerNotMember)
 		for left := 3; left >= 2; left-- {
 			n := c.LeaderOf("S")
@@ -176,12 +179,13 @@ func TestRemovedNodesShrinkTheCatalog(t *testing.T) {
 			eventually(t, c, 2*time.Second, left, func() int { return len(c.Any().Report().Nodes) })
 		}
 		wantReplicated(t, c, "S", 2, "one")
+		wantReplicated(t, c, "LOCAL", 1, "one")
 	})
 }
 
 func TestBalancing(t *testing.T) {
 	scenario(t, 0, func(t *testing.T, c *clustertest.Cluster) {
-		c.Options.Engine.Tick = 500 * time.Millisecond // minutes pass
+		c.Options.Engine.Tick = time.Second // minutes pass
 		c.Grow(3)
 		spread := func() string {
 			var leads, stores []int

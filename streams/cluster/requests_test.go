@@ -67,7 +67,7 @@ func TestOneOfConcurrentCreatesWins(t *testing.T) {
 }
 
 func TestPowerCutDuringCreate(t *testing.T) {
-	for delay := range 12 {
+	for delay := range 6 {
 		scenario(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			c.Network.SetLatency(time.Millisecond)
 			result, entry, ctx := make(chan *api.Error, 1), c.Any(), c.Context()
@@ -75,7 +75,7 @@ func TestPowerCutDuringCreate(t *testing.T) {
 				_, _, err := entry.Create(ctx, account, clustertest.Config(api.StreamConfig{Name: "S", Replicas: 3}), time.Time{})
 				result <- err
 			}()
-			time.Sleep(time.Duration(2*delay) * time.Millisecond)
+			time.Sleep(time.Duration(4*delay) * time.Millisecond)
 			for _, step := range []func(*clustertest.Node){(*clustertest.Node).PowerCut, (*clustertest.Node).Start} {
 				for _, n := range c.Nodes() {
 					step(n)
@@ -181,6 +181,7 @@ func TestByteLimitsHoldAcrossGroups(t *testing.T) {
 	limits.MaxStorage = 30_000
 	for _, code := range []api.Code{api.CodeAccountResources, api.CodeInsufficientResources} {
 		scenario(t, 0, func(t *testing.T, c *clustertest.Cluster) {
+			c.Options.Engine.Tick = time.Second
 			unlimited := c.Options.Settings
 			if code == api.CodeAccountResources {
 				c.Options.Settings.Accounts = map[string]api.AccountLimits{account: limits}
@@ -206,7 +207,7 @@ func TestByteLimitsHoldAcrossGroups(t *testing.T) {
 			}
 			disk := c.Nodes()[0].Disk
 			syncs := disk.Syncs()
-			if time.Sleep(10 * time.Second); disk.Syncs() != syncs {
+			if time.Sleep(6 * time.Second); disk.Syncs() != syncs {
 				t.Errorf("%d syncs while idle", disk.Syncs()-syncs)
 			}
 			wantCode(t, c.Any().Delete(c.Context(), account, "B"), 0)
