@@ -25,7 +25,7 @@ func TestGoneNodeIsReplacedAndMayReturn(t *testing.T) {
 			c.Options.Engine.Tick = 150 * time.Millisecond
 			c.Grow(6)
 			fill(c, "S", 3)
-			c.Settle()
+			wantReplicated(t, c, "S", 3, "one")
 			gone := c.LeaderOf("S")
 			witness := except(c.Nodes(), gone)[0].Cluster()
 			if isCut {

@@ -93,7 +93,7 @@ func TestPowerCutDuringCreate(t *testing.T) {
 func TestPublishingNeedsNoCatalog(t *testing.T) {
 	scenario(t, 5, func(t *testing.T, c *clustertest.Cluster) {
 		fill(c, "S", 3)
-		c.Settle()
+		wantReplicated(t, c, "S", 3, "one")
 		followers := except(c.Holders("S"), c.LeaderOf("S"))
 		for _, n := range except(c.Nodes(), followers...) {
 			n.Kill()
@@ -147,7 +147,7 @@ func TestDrainAndStepDown(t *testing.T) {
 		}
 		c.Grow(4)
 		fill(c, "S", 3)
-		c.Settle()
+		wantReplicated(t, c, "S", 3, "one")
 		old, outsider := c.LeaderOf("S"), except(c.Nodes(), c.Holders("S")...)[0].Cluster()
 		wantCode(t, outsider.StepDownCatalog(c.Context(), old.Name), 0)
 		start := time.Now()
