@@ -47,6 +47,17 @@ func TestFormatIsStable(t *testing.T) {
 	equal(t, fmt.Sprintf("%.8x", hash.Sum(nil)), "10e1a2b8421c3042")
 }
 
+// Readers may hold a stream while its replica finds damage, and these calls cannot return an error.
+func TestSummariesAfterFailedEntry(t *testing.T) {
+	r := newRig(t)
+	r.apply(0, append(AppendCreate(nil, "A", []byte("{}"), 0), recordOf("a x")...))
+	r.restart()
+	clear(r.sealed[1][0])
+	equal(t, r.try(0, AppendSeal(nil, []uint64{1})) != nil, true)
+	equal(t, r.stream().State().LastSeq, 1)
+	equal(t, len(r.stream().Subjects(">")), 1)
+}
+
 // FuzzApply checks that entries are either malformed or lead to a state that can be read, sealed and restored.
 func FuzzApply(f *testing.F) {
 	logs, changes := sampleLogs()

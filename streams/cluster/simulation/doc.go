@@ -5,4 +5,6 @@
 //
 // A seed selects the faults. The order of goroutines and raft's timeouts still vary, so a failure may need several runs
 // of its seed.
+//
+// Start reading at simulation_test.go.
 package simulation
