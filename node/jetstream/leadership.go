@@ -123,7 +123,7 @@ func (c *clustered) refresh(st *stream) {
 		}
 		<-c.loading
 		st.updateSources()
-	case st.isFilling.Load() || time.Since(st.since) < 2*leaderTimeout: // the request may be on its way
+	case st.isFilling.Load() || time.Since(st.since) < 2*leaderTimeout && st.State().LastSeq == 0: // the request may be on its way
 		c.needsRefresh.Store(st, nil)
 	default:
 		c.needsRefresh.Store(st, nil) // the deletion may fail
