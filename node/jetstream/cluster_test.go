@@ -186,3 +186,23 @@ func TestOfflineStream(t *testing.T) {
 	c.send("S.a", "r.f.10.fail.1.2.$FI", "")
 	c.want(`"seq":4,"batch":"f"`)
 }
+
+func TestRemovedPeersKeepTheMessages(t *testing.T) {
+	t.Parallel()
+	list := startCluster(t)
+	c, system := list[3].join("A"), list[3].join("$SYS")
+	c.create("O", "")
+	for i, remove := range []func(body string){
+		func(body string) { c.call("STREAM.PEER.REMOVE.O", body, "success") },
+		func(body string) { system.call("SERVER.REMOVE", body, "success") },
+	} {
+		c.store("O.a", "", i+1)
+		old, _ := list.leaderOf(c, "O")
+		remove(fmt.Sprintf(`{"peer":%q}`, old.options.ServerName))
+		wiretest.Eventually(t, "the stream has moved", func() bool {
+			home, _ := list.leaderOf(c, "O")
+			return home != old
+		})
+		c.await("STREAM.INFO.O", fmt.Sprintf(`"messages":%d,`, i+1))
+	}
+}
