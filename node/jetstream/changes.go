@@ -47,6 +47,7 @@ func (c *clustered) followChanges() {
 		c.noteOrigins(names, created)
 		if gained := c.compareHandles(names); len(gained) > 0 {
 			// The routes may still hold publishes from an earlier subscription, which another leader has stored.
+			// If a route does not answer in time, the new subscriptions are fenced against it.
 			c.roundTrip("", "")
 			c.lead(gained)
 		}

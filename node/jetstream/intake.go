@@ -44,7 +44,7 @@ func (in *intake) subscribe(subject, queue string, st *stream) (sid string) {
 	in.newest = st
 	in.mu.Unlock()
 	// An account that imports another one's messages must not execute that account's requests.
-	sid, _ = in.local.Subscribe(pubsub.LocalSubscription{Subject: subject, Queue: queue, NoImports: st == nil, NoUnpack: true})
+	sid, _ = in.local.Subscribe(pubsub.LocalSubscription{Subject: subject, Queue: queue, NoImports: st == nil, NoUnpack: true, Fenced: st != nil})
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.bySID[sid], in.newest = st, nil

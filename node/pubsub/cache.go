@@ -212,6 +212,10 @@ func (c *cache) resolve(e *entry, subject []byte, admitted bool) {
 		if !ok {
 			continue
 		}
+		if x, from := s.extras.Load(), c.self.route; x != nil && from != nil && x.fence.Blocks(&from.pings) {
+			from.fenced = true
+			continue
+		}
 		r := c.receiver(s.session)
 		key, limited := c.nextKey(r, s, localSubject), s.limit.Load() > 0
 		if !limited {

@@ -33,8 +33,12 @@ func (r *Route) AwaitPong(ctx context.Context, ping uint64) bool {
 	for {
 		next, since := r.pings.Pending(ping)
 		silence := min(time.Since(since), time.Since(time.Unix(0, r.lastActive.Load())))
-		if next == nil || ctx.Err() != nil || r.Ending() != nil || silence >= frozenAfter+min(r.liveness.RTT(), frozenAfter) {
-			return next == nil
+		if next == nil {
+			return true
+		}
+		if ctx.Err() != nil || r.Ending() != nil || silence >= frozenAfter+min(r.liveness.RTT(), frozenAfter) {
+			r.pings.GiveUp(ping)
+			return false
 		}
 		select {
 		case <-next:

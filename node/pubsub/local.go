@@ -71,6 +71,9 @@ type LocalSubscription struct {
 	NoImports bool
 	// NoUnpack shows a pushed message under the subject to which it was sent, not under its original one.
 	NoUnpack bool
+	// Fenced leaves out a peer's messages until it has answered the PINGs that [Route.AwaitPong] has given up so far.
+	// It does not apply to queue groups.
+	Fenced bool
 	// Handle gets the messages, and may keep them. One goroutine at a time calls the handlers of a client. It
 	// must be nil if the client has a sink.
 	Handle func(*Message)
@@ -121,6 +124,13 @@ func (l *Local) Subscribe(o LocalSubscription) (sid string, err error) {
 	c, b := &l.session, l.session.broker
 	s := &subscription{session: c, subject: o.Subject, queue: o.Queue, sid: strconv.Itoa(l.lastSID)}
 	s.private, s.noImports, s.noUnpack = o.Private, o.NoImports, o.NoUnpack
+	if o.Fenced {
+		var x extras
+		for _, r := range b.sessions.allRoutes() {
+			x.fence.Add(&r.pings)
+		}
+		s.setExtras(x)
+	}
 	s.account.Store(c.account.Load())
 	if l.inbox != nil {
 		l.inbox.setHandler(s.sid, o.Handle)

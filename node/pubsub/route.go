@@ -41,6 +41,7 @@ type Route struct {
 	// These belong to the reader.
 	trusted      bool
 	unsubscribed bool     // the peer has ended some interest since its last PING
+	fenced       bool     // the cache leaves out a subscription until the next PONG, see [pings.Fence]
 	lastAccount  *account // caches the account of the last operation
 }
 
@@ -118,7 +119,10 @@ func (r *Route) handle(p *publisher, op *wire.Op) error {
 	p.sawActivity = true
 	if op.Verb == wire.Pong {
 		r.Flush() // a round trip ends after the earlier messages are delivered
-		r.pings.Pong()
+		if r.pings.Pong(); r.fenced {
+			r.fenced = false
+			p.cache.reset()
+		}
 	}
 	if !r.trusted {
 		return r.handler.Handle(op)

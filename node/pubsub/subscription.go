@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"shoal/node/auth"
+	"shoal/node/pubsub/pings"
 	"shoal/subjects"
 )
 
@@ -36,6 +37,7 @@ type subscription struct {
 // move every subscription to a larger size class.
 type extras struct {
 	filter *auth.Filter // matching subjects that the permissions deny
+	fence  pings.Fence
 	// oldAccount still contains the subscription while its client moves.
 	oldAccount *account
 	// shadows are the subscription's copies in exporting accounts.
@@ -72,7 +74,7 @@ func (s *subscription) copyExtras() extras {
 
 // setExtras replaces the extras of a subscription that is not a shadow.
 func (s *subscription) setExtras(x extras) {
-	if x.filter == nil && x.oldAccount == nil && len(x.shadows) == 0 {
+	if x.filter == nil && x.fence == nil && x.oldAccount == nil && len(x.shadows) == 0 {
 		s.extras.Store(nil)
 		return
 	}

@@ -9,6 +9,7 @@ import (
 type Counter struct {
 	mu             sync.Mutex // guards the rest; a leaf
 	sent, answered uint64
+	overdue        uint64        // the last PING that was not answered in time
 	owedSince      time.Time     // since when the next PONG is due
 	changed        chan struct{} // closed at the next PONG; nil if no goroutine waits
 }
@@ -33,6 +34,23 @@ func (c *Counter) Pong() {
 		close(c.changed)
 		c.changed = nil
 	}
+}
+
+// GiveUp notes that a PING was not answered in time.
+func (c *Counter) GiveUp(ping uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.overdue = max(c.overdue, ping)
+}
+
+// Overdue returns the last PING that was given up, or 0 if it is answered by now.
+func (c *Counter) Overdue() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.answered >= c.overdue {
+		return 0
+	}
+	return c.overdue
 }
 
 // Pending returns nil if the PING is answered. Otherwise it returns a channel that the next PONG closes, and the
