@@ -61,7 +61,7 @@ type rosterRecord struct {
 	Cluster  string
 	Replicas map[uint16]ReplicaOptions // by their slot in the journal
 	Dropped  map[uint32]MemberID       // the last dropped member of each group
-	LastSlot uint16                    // no slot is used twice, because old records may still be in the journal
+	LastSlot uint16                    // the highest slot that was ever used
 }
 
 func (r *roster) lock()   { r.turn <- struct{}{} }
@@ -230,15 +230,10 @@ func (e *Engine) AddReplica(o ReplicaOptions) (*Replica, error) {
 		return nil, fmt.Errorf("this node is still the member %x of group %d", r.member.id, o.Group)
 	case o.Member <= list.Dropped[o.Group]:
 		return nil, fmt.Errorf("the member %x of group %d was dropped", o.Member, o.Group)
-	case list.LastSlot == math.MaxUint16:
-		return nil, fmt.Errorf("%s has had too many replicas: replace this server", e.journal.Path())
 	}
-	// A failed attempt has left its slot, to which nothing was written.
-	slot := list.LastSlot + 1
-	for used, other := range list.Replicas {
-		if other.Group == o.Group {
-			slot = used
-		}
+	slot := e.takeSlot(list, o.Group)
+	if slot == rosterSlot {
+		return nil, fmt.Errorf("%s has too many replicas", e.journal.Path())
 	}
 	o.Founders = slices.Clone(o.Founders)
 	if err := e.saveRoster(func(r *rosterRecord) { r.Replicas[slot], r.LastSlot = o, max(slot, r.LastSlot) }); err != nil {
@@ -249,6 +244,24 @@ func (e *Engine) AddReplica(o ReplicaOptions) (*Replica, error) {
 		r.start()
 	}
 	return r, err
+}
+
+// takeSlot returns the slot for a new replica, or rosterSlot if none is free. The caller holds the lock.
+func (e *Engine) takeSlot(list *rosterRecord, group uint32) uint16 {
+	for slot, o := range list.Replicas {
+		if o.Group == group { // A failed attempt has left this slot, to which nothing was written.
+			return slot
+		}
+	}
+	if list.LastSlot < math.MaxUint16 {
+		return list.LastSlot + 1
+	}
+	for slot := uint16(FileGroup + 1); slot < math.MaxUint16; slot++ {
+		if _, isUsed := list.Replicas[slot]; !isUsed && e.journal.Recycle(slot) {
+			return slot
+		}
+	}
+	return rosterSlot
 }
 
 // DropReplica stops this node's replica of a shared group, if it has one, and deletes its data.

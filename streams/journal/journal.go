@@ -304,6 +304,18 @@ func (j *Journal) Held(group uint16) int64 {
 	return int64(j.ring.held(group, j.released[group])) * pageSize
 }
 
+// Recycle lets a new group take the number of one that has released all its records. It reports false while a
+// restart would still recover some of them.
+func (j *Journal) Recycle(group uint16) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.ring.held(group, 0) > 0 {
+		return false
+	}
+	delete(j.released, group)
+	return true
+}
+
 // Groups returns the groups whose records Recovered has not handed over.
 func (j *Journal) Groups() []uint16 {
 	j.mu.Lock()
