@@ -13,6 +13,10 @@ import (
 // startTime is the time that a new group may take to elect its leader.
 const startTime = 5 * time.Second
 
+// maxGroups is the number of groups at which a node founds no further one for a placement. Clients can invent any
+// number of placements, and each group costs heartbeats until some time after its last stream.
+const maxGroups = 128
+
 // reservation returns the bytes that each replica of a stream reserves. The cap keeps sums from overflowing.
 func reservation(config *api.StreamConfig) int64 { return min(max(config.MaxBytes, 0), 1<<50) }
 
@@ -28,6 +32,7 @@ type search struct {
 
 	missing, excluded           map[string]bool // tags
 	offline, noSpace, notUnique bool
+	crowded                     bool
 }
 
 func (p *Planner) newSearch(storage api.Storage, placement *api.Placement, size int64) *search {
@@ -47,6 +52,7 @@ func (s *search) err() *api.Error {
 	add(s.offline, "peer offline")
 	add(s.noSpace, "insufficient storage")
 	add(s.notUnique, "server tag not unique")
+	add(s.crowded, "too many different placements")
 	add(len(s.missing) > 0, "tags not matched"+tags(s.missing))
 	add(len(s.excluded) > 0, "tags excluded"+tags(s.excluded))
 	return api.CodeNoPeers.Err(text)
@@ -232,7 +238,9 @@ func (s *search) founders(nodes []NodeID, replicas int) (chosen []NodeID) {
 	s.sort(nodes, s.groupsOn)
 	s.sort(nodes, func(id NodeID) int { return s.loads[id].leads })
 	for i := 0; i < len(nodes) && len(chosen) < replicas; i++ {
-		if !s.isApart(nodes[i], chosen) {
+		if s.placement != nil && s.groupsOn(nodes[i]) >= maxGroups {
+			s.crowded = true
+		} else if !s.isApart(nodes[i], chosen) {
 			s.notUnique = true
 		} else if chosen = append(chosen, nodes[i]); len(chosen) == 1 {
 			s.sort(nodes[i+1:], s.groupsOn)

@@ -69,6 +69,20 @@ func TestEachNodeLeadsOneGroup(t *testing.T) {
 	}
 }
 
+func TestPlacementsAreLimited(t *testing.T) {
+	w := newWorld(t, "", "", "")
+	for i := range maxGroups + 1 {
+		if err := w.create(config(fmt.Sprint(i), 3, 0, fmt.Sprint("!", i))); (codeOf(err) == api.CodeNoPeers) != (i == maxGroups) {
+			t.Fatalf("placement %d: %v", i, err)
+		}
+	}
+	for _, c := range []*api.StreamConfig{config("known", 3, 0, "!0"), config("plain", 3, 0)} {
+		if err := w.create(c); err != nil {
+			t.Errorf("%s: %v", c.Name, err)
+		}
+	}
+}
+
 func TestAdmission(t *testing.T) {
 	for i, test := range []struct {
 		account    string
