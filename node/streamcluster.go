@@ -1,8 +1,8 @@
 package node
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"shoal/node/jetstream"
@@ -52,6 +52,7 @@ func (h *streamHost) AwaitTurn(ctx context.Context) {
 	select {
 	case <-h.meshReady:
 		h.giveWay()
+		h.notePeers() // followPeers has the last word
 	case <-ctx.Done():
 	}
 }
@@ -69,14 +70,15 @@ func (h *streamHost) followPeers() {
 	}
 }
 
-// giveWay stops the streams until a restart if a nats-server has JetStream, because both would answer each request.
+// giveWay tells the service whether a nats-server has JetStream, because both would answer each request.
 func (h *streamHost) giveWay() {
+	name := ""
 	for _, p := range h.mesh.Peers() {
 		if p.JetStream && !p.IsShoal {
-			h.service.Stop(fmt.Errorf("%s has JetStream enabled too, and %w; "+
-				"enable it on just one kind of server, whose streams all clients can then use, and restart this server", p.Name, jetstream.ErrOtherServer))
+			name = cmp.Or(p.Name, p.ID)
 		}
 	}
+	h.service.GiveWay(name)
 }
 
 // handOver lets other nodes lead the replicated streams, so that they need no election when this node goes.

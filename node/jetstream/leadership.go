@@ -19,10 +19,12 @@ type leadership struct {
 	mu       sync.Mutex // guards the rest; held while streams start, but never during a wait for a peer or the disk
 	accounts map[string]*account
 	quiesced map[*streams.Stream]int // counts the calls of quiesce that have not resumed
+	unserved map[string]bool         // the accounts that the log has reported as missing
 }
 
 func (l *leadership) init() {
 	l.accounts, l.quiesced = make(map[string]*account), make(map[*streams.Stream]int)
+	l.unserved = make(map[string]bool)
 }
 
 func (l *leadership) with(f func()) {
@@ -71,6 +73,12 @@ func (c *clustered) compareHandles(names map[catalog.Name]bool) (gained []*strea
 	defer l.mu.Unlock()
 	for name := range names {
 		a, handle := l.accounts[name.Account], c.ledHandle(name.Account, name.Stream)
+		if a == nil && handle != nil && !l.unserved[name.Account] {
+			if _, ok := c.options().accountLimits(c.host.Accounts())[name.Account]; !ok {
+				l.unserved[name.Account] = true
+				c.log.Warn(unservedText(name.Account))
+			}
+		}
 		if a == nil || l.quiesced[handle] > 0 {
 			continue
 		}

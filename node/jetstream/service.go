@@ -42,7 +42,7 @@ type Host interface {
 	Logger() *slog.Logger
 	// Accounts returns the configured accounts and the name of the system account.
 	Accounts() (list []pubsub.AccountOptions, system string)
-	// AwaitTurn is called when the store is open. It returns when no nats-server has streams, or when ctx ends.
+	// AwaitTurn is called when the store is open. It returns after a first [Service.GiveWay], or when ctx ends.
 	AwaitTurn(ctx context.Context)
 	// Mesh returns the connection to other servers, or nil if the node has no cluster port.
 	Mesh() Mesh
@@ -69,6 +69,7 @@ type Service struct {
 	accounts atomic.Pointer[map[string]*account]
 	refusers map[string]*pubsub.Local // for the accounts without streams
 
+	conflicts      conflicts
 	reporter       reporter
 	space          spaceLock
 	requests       requestCounts
@@ -115,6 +116,9 @@ func (s *Service) Run(ctx context.Context) error {
 	s.Stop(err)
 	if cause := s.Err(); cause != ErrStopped {
 		return cause
+	}
+	if errors.Is(err, ErrStopped) { // the store was about to open
+		return nil
 	}
 	return err
 }
@@ -174,7 +178,9 @@ func (s *Service) openDir(storeDir string) (*disk.Dir, error) {
 func (s *Service) serve() error {
 	s.consumers = consumer.NewPool(s.broker, s.log, s.Stop)
 	defer s.consumers.Close()
-	s.configure()
+	if s.configure(); errors.Is(s.Err(), ErrOtherServer) {
+		return nil
+	}
 	s.log.Info("Streams are stored in "+s.options().StoreDir, "streams", s.usage().Streams)
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -214,12 +220,17 @@ func (s *Service) configure() {
 	all, system := s.host.Accounts()
 	maxMemory, maxStorage, enabled := s.limits()
 	s.mode.setLimits(maxMemory, maxStorage, enabled)
+	isPaused := s.checkConflicts()
 	for _, a := range s.accountList() {
-		if _, ok := enabled[a.name]; !ok {
+		if _, ok := enabled[a.name]; !ok || isPaused {
 			a.stop()
 			s.setAccount(a.name, nil)
 			a.close()
 		}
+	}
+	if isPaused {
+		s.refuseIn(nil, "")
+		return
 	}
 	refused := map[string]bool{system: true}
 	for _, a := range withGlobal(all) {

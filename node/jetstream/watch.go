@@ -33,6 +33,7 @@ func (c *clustered) watch() {
 	defer ticker.Stop()
 	var catalogLeader streams.NodeID
 	for n := 0; await(c.running, ticker.C); n++ {
+		c.checkTwin()
 		c.checkQuorums()
 		c.probeSilentLeaders()
 		if leader := c.cluster.CatalogLeader(); leader != catalogLeader {

@@ -91,7 +91,10 @@ func TestStreamsOfAPeer(t *testing.T) {
 	defer nc.Close()
 	fmt.Fprint(nc, `CONNECT {"cluster":"east"}`+"\r\n"+
 		`INFO {"server_id":"N","server_name":"n","cluster":"east","host":"127.0.0.1","port":1,"jetstream":true}`+"\r\nPONG\r\n")
-	a.eventually("a gives way", func() bool { return len(a.node.Warnings()) > 0 })
-	a.wantStatus("/healthz", 200, "n has JetStream enabled too")
+	a.eventually("a gives way", func() bool { return len(a.node.JetStream().Warnings()) > 0 })
+	a.wantStatus("/healthz", 200, "paused while n is connected")
+	a.node.JetStream().Stop(jetstream.ErrOtherServer) // as on a server without streams
+	a.eventually("a has stopped", func() bool { return len(a.node.Warnings()) > 0 })
+	a.wantStatus("/healthz", 200, "runs without streams")
 	wantViews(map[string]any{"v.0.server": "a", "v.0.totals": nil})
 }

@@ -58,6 +58,9 @@ func (m *Monitor) storeWarnings() (list []node.Warning) {
 	warn := func(format string, args ...any) {
 		list = append(list, node.Warning{Kind: node.WarnStreams, Text: fmt.Sprintf(format, args...)})
 	}
+	for _, text := range firstOf(js.Warnings(), 3) {
+		warn("%s", text)
+	}
 	store := js.Summary().Store
 	if store.Full {
 		warn("The disk of %s is full, so streams refuse messages; free space or purge a stream", js.Options().StoreDir)

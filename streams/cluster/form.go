@@ -14,6 +14,7 @@ import (
 	"shoal/streams/api"
 	"shoal/streams/catalog"
 	"shoal/streams/disk"
+	"shoal/streams/link"
 )
 
 const (
@@ -47,11 +48,15 @@ func (f *former) step() {
 		err = f.stayMember(ctx, id)
 	}
 	if err == nil {
-		f.waiting.Store(nil)
+		if f.waiting.Store(nil); f.logged != "" {
+			f.log.Info("Streams can be created and changed on this node now")
+		}
 		f.stuckSince, f.logged = time.Time{}, ""
 		return
 	}
-	f.waiting.Store(&err)
+	if old := f.waiting.Swap(&err); f.logged != "" && (*old).Error() != err.Error() {
+		f.stuckSince = time.Now() // a further reason is logged only if it lasts
+	}
 	if f.stuckSince = cmp.Or(f.stuckSince, time.Now()); time.Since(f.stuckSince) >= stepTimeout && f.logged != err.Error() && f.ctx.Err() == nil {
 		f.logged = err.Error()
 		f.log.Warn("Streams cannot be created or changed on this node", "reason", err)
@@ -159,7 +164,7 @@ func (f *former) checkFounding(census *census) error {
 		switch name := cmp.Or(l.Name, l.Server); {
 		case known[l.Node] == nil || l.Node == f.ID():
 			if len(known) < 2 || quiet < foundPatience {
-				return fmt.Errorf("server %s has not said yet whether it has a stream cluster", name)
+				return fmt.Errorf("server %s has not said yet whether it has a stream cluster; if this lasts, see its log", name)
 			}
 		case l.Node < f.ID():
 			return fmt.Errorf("server %s has not founded the stream cluster yet", name)
@@ -208,6 +213,9 @@ func (f *former) stayMember(ctx context.Context, id string) error {
 	}
 	leader := f.census().leaders[catalog.GroupID]
 	if leader == nil {
+		if slices.ContainsFunc(f.hub.Peers(), func(p link.Peer) bool { return p.Node == f.ID() && p.Err == link.ErrDuplicate }) {
+			return link.ErrDuplicate
+		}
 		return errNoLeader
 	}
 	if r != nil && f.hasJoined {
