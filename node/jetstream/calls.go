@@ -33,7 +33,7 @@ var calls = []call{
 	{name: "STREAM.PURGE", minArgs: 1, maxArgs: 1, response: "stream_purge", zero: purged{}, handle: purgeStream},
 	{name: "STREAM.MSG.GET", minArgs: 1, maxArgs: 1, response: "stream_msg_get", noAudit: true, handle: getMessage},
 	{name: "STREAM.MSG.DELETE", minArgs: 1, maxArgs: 1, response: "stream_msg_delete", handle: deleteMessage},
-	{name: "STREAM.SNAPSHOT", minArgs: 1, maxArgs: 1, response: "stream_snapshot", handle: snapshotStream},
+	{name: "STREAM.SNAPSHOT", minArgs: 1, maxArgs: 1, response: "stream_snapshot", handle: snapshotStream, inCluster: (*clustered).snapshotStream},
 	{name: "STREAM.RESTORE", minArgs: 1, maxArgs: 1, response: "stream_restore", zero: api.RestoreResponse{}, handle: restoreStream, inCluster: (*clustered).restoreStream},
 
 	{name: "CONSUMER.CREATE", minArgs: 1, maxArgs: -1, response: "consumer_create", handle: createConsumer},
@@ -54,6 +54,7 @@ var calls = []call{
 	{name: "CONSUMER.PEER.REMOVE", minArgs: 2, maxArgs: 2, response: "consumer_remove_peer", handle: needsReplicas, inCluster: (*clustered).removePeer},
 	{name: "CONSUMER.PEER.EVACUATE", minArgs: 2, maxArgs: 2, response: "consumer_evacuate_peer", handle: needsReplicas, inCluster: (*clustered).removePeer},
 	{name: "META.LEADER.STEPDOWN", response: "meta_leader_stepdown", handle: needsReplicas, inCluster: (*clustered).needsSystemAccount},
+	{name: "SERVER.REMOVE", response: "meta_server_remove", handle: needsReplicas, inCluster: (*clustered).needsSystemAccount},
 }
 
 // findCall returns the call for a subject of the API, and its arguments. For an unknown subject, it returns a call

@@ -27,8 +27,12 @@ func TestClusterAnswersOnEachNode(t *testing.T) {
 			s.join("B").ask("a.STREAM.INFO."+name, "", fmt.Sprintf(`"messages":%d…"cluster":{"name":"c"`, i+1))
 		}
 		c.call("STREAM.NAMES", "", `["O","S"]`)
+		c.call("SERVER.REMOVE", `{"peer":"a"}`, "only the system account")
+		s.join("$SYS").call("ACCOUNT.STREAM.MOVE.A.S", "", "use STREAM.PEER.REMOVE")
 		c.call("STREAM.LIST", "", `"name":"O"…"leader"…"name":"S"…"replicas"`)
 		c.call("CONSUMER.MSG.NEXT.S.none", "", "Status=503")
+		c.ask("$O.none.C.1", "", "10008…put the object again")
+		c.ask("$O.none.M.1", "", "Status=503")
 		c.call("DIRECT.GET.none", `{"seq":1}`, "Status=503")
 
 		for range 2 { // without waiting for the responses
@@ -137,7 +141,9 @@ func TestFailedLeaders(t *testing.T) {
 
 	others[1].stop()
 	c.call("CONSUMER.INFO.S.C", "")
+	saver := others[0].watch("A", "archive")
 	lost.want("stream_quorum_lost", "consumer_quorum_lost")
+	saver.call("STREAM.SNAPSHOT.S", `{"deliver_subject":"archive"}`, `"messages":2…"consumer_count":1`, "…", "")
 	c.want("10008")
 	c.ask("S.a", "", "Status=503")
 	c.call("DIRECT.GET.S", `{"seq":2}`, "second")

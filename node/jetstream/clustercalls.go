@@ -85,6 +85,15 @@ func (c *clustered) streamInfo(r *request) (any, *api.Error) {
 	return streamInfo(r)
 }
 
+// snapshotStream saves the local replica of a stream that has lost its quorum. The other disks may be gone for good.
+func (c *clustered) snapshotStream(r *request) (any, *api.Error) {
+	if st := c.local(r.account, r.args[0]); r.isLeaderless() && st != nil && c.hasLostQuorum(st) && c.cluster.Leader(st.Account(), st.Name()) == 0 {
+		r.target = st
+		c.log.Warn("A backup reads a replica without a majority, so it may lack the last messages", "account", st.Account(), "stream", st.Name())
+	}
+	return snapshotStream(r)
+}
+
 // isLeaderless reports whether the stream may exist, but no leader has taken the request.
 func (r *request) isLeaderless() bool {
 	return r.missing != nil && r.missing.Code != api.CodeStreamNotFound

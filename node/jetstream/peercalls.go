@@ -100,7 +100,14 @@ func (c *clustered) systemCalls() []systemCall {
 		c.purgeCall(),
 		{"META.LEADER.STEPDOWN", "meta_leader_stepdown", c.stepDownCatalog},
 		{"SERVER.REMOVE", "meta_server_remove", c.removeServer},
+		{"ACCOUNT.STREAM.>", "stream_update", refuseMove},
 	}
+}
+
+func refuseMove(*pubsub.Message) (any, *api.Error) {
+	err := api.CodeBadRequest.Err()
+	err.Description += ": the system account cannot move a stream; use STREAM.PEER.REMOVE or STREAM.CANCEL_MOVE in the stream's account"
+	return nil, err
 }
 
 func (c *clustered) stepDownCatalog(m *pubsub.Message) (any, *api.Error) {

@@ -44,7 +44,11 @@ func snapshotStream(r *request) (any, *api.Error) {
 	}
 	// The positions come before the state, so that no consumer is ahead of the last message.
 	var consumers []streams.Consumer
-	if !body.NoConsumers {
+	switch {
+	case body.NoConsumers:
+	case r.isLeaderless():
+		consumers = st.storedConsumers()
+	default:
 		for _, c := range st.consumerList() {
 			consumers = append(consumers, c.Stored())
 		}

@@ -65,6 +65,9 @@ func (c *Client) noResponders(p *publisher, op *wire.Op) {
 		HeaderLen: len(header),
 		Payload:   []byte(header),
 	}
+	if p.cache.isObjectChunk(op.Subject) {
+		answer.Verb, answer.HeaderLen, answer.Payload = wire.Msg, 0, []byte(chunkRefusal)
+	}
 	p.batch.reply(answer.Append(nil))
 }
 
