@@ -21,7 +21,10 @@ func locked[T any](s *Stream, f func() T) (v T) {
 func (s *Stream) State() api.StreamState { return locked(s, s.state.State) }
 
 // Consumers returns the stored consumers, sorted by name.
-func (s *Stream) Consumers() []Consumer { return locked(s, s.state.Consumers) }
+func (s *Stream) Consumers() []Consumer { return locked(s, s.state.CopyConsumers)() }
+
+// ConsumerCount returns the number of stored consumers that are not direct.
+func (s *Stream) ConsumerCount() int { return locked(s, s.state.ConsumerCount) }
 
 // Origin returns the position of the named origin, or 0. See [Pub].
 func (s *Stream) Origin(name string) uint64 {

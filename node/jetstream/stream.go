@@ -109,7 +109,7 @@ func (st *stream) info() *api.StreamInfo {
 		Timestamp: time.Now().UTC(),
 	}
 	if info.State.Consumers = st.consumerCount(); !st.isOpen.Load() {
-		info.State.Consumers = len(st.storedConsumers())
+		info.State.Consumers = st.ConsumerCount()
 	}
 	info.Mirror, info.Sources = st.sourceInfos()
 	return info

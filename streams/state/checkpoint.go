@@ -23,6 +23,9 @@ func (s *State) checkpoint() []byte {
 	b = putLen(b, len(s.streams))
 	streams := s.Streams()
 	for _, st := range streams {
+		if cap(b)-len(b) < len(b)/16 { // append would grow in small steps, and copy a large checkpoint many times
+			b = slices.Grow(b, len(b))
+		}
 		b = putStream(b, st)
 	}
 	b = putTransits(b, streams)
@@ -51,6 +54,7 @@ func Restore(checkpoint []byte, archive Archive) (_ *State, err error) {
 		d.stream(s)
 	}
 	d.transits(s)
+	s.checkpointSize = len(checkpoint)
 	return s, nil
 }
 

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,18 +16,19 @@ type Consumer struct {
 	Position Position
 }
 
+// consumer keeps its configuration as JSON. The parsed form is three times as large, and only a leader needs it.
 type consumer struct {
 	name      string
 	rawConfig string
-	config    *api.ConsumerConfig
+	filter    filter
+	ackPolicy api.AckPolicy
+	direct    bool
 	created   int64
 	delivered SeqPair
 	ackFloor  SeqPair
 	upTo      uint64 // Position.LastPerSubjectUpTo
 	pending   pendingList
 }
-
-func (c *consumer) filter() filter { return newFilter(c.config.Filters()) }
 
 func (c *consumer) position() Position {
 	return Position{c.delivered, c.ackFloor, c.upTo, slices.DeleteFunc(slices.Clone(c.pending.items), isHole)}
@@ -42,7 +42,8 @@ func putConsumer(b []byte, name, config string, created int64, p Position) []byt
 
 func (d *decoder) consumer() *consumer {
 	c := &consumer{name: d.string(), rawConfig: d.string(), created: d.int(), delivered: d.pair(), ackFloor: d.pair(), upTo: d.uint()}
-	c.config = parseConfig[api.ConsumerConfig](c.rawConfig)
+	config := parseConfig[api.ConsumerConfig](c.rawConfig)
+	c.filter, c.ackPolicy, c.direct = newFilter(config.Filters()), config.AckPolicy, config.Direct
 	pending := d.pending(nil)
 	slices.SortStableFunc(pending, func(a, b Pending) int { return cmp.Compare(a.Seq, b.Seq) })
 	for _, p := range pending {
@@ -52,18 +53,36 @@ func (d *decoder) consumer() *consumer {
 }
 
 // Consumers returns the stream's consumers, sorted by name.
-func (st *Stream) Consumers() []Consumer {
-	all := make([]Consumer, 0, len(st.consumers))
-	for _, name := range slices.Sorted(maps.Keys(st.consumers)) {
-		c := st.consumers[name]
-		all = append(all, Consumer{name, c.config, toTime(c.created), c.position()})
+func (st *Stream) Consumers() []Consumer { return st.CopyConsumers()() }
+
+// CopyConsumers is the fast part of Consumers. The function that it returns does the rest, and does not use the state.
+func (st *Stream) CopyConsumers() (parse func() []Consumer) {
+	all, configs := make([]Consumer, 0, len(st.consumers)), make([]string, 0, len(st.consumers))
+	for name, c := range st.consumers {
+		all, configs = append(all, Consumer{name, nil, toTime(c.created), c.position()}), append(configs, c.rawConfig)
 	}
-	return all
+	return func() []Consumer {
+		for i, raw := range configs {
+			all[i].Config = parseConfig[api.ConsumerConfig](raw) // the decoder has checked it
+		}
+		slices.SortFunc(all, func(a, b Consumer) int { return cmp.Compare(a.Name, b.Name) })
+		return all
+	}
+}
+
+// ConsumerCount returns the number of consumers that are not direct.
+func (st *Stream) ConsumerCount() (n int) {
+	for _, c := range st.consumers {
+		if !c.direct {
+			n++
+		}
+	}
+	return n
 }
 
 func (st *Stream) addInterest(c *consumer) {
 	if st.Config.Retention == api.RetentionInterest {
-		st.interest.add(c, c.filter())
+		st.interest.add(c, c.filter)
 	}
 }
 
@@ -83,9 +102,9 @@ func (st *Stream) putConsumer(c *consumer) Result {
 		st.addInterest(c)
 		return Result{}
 	}
-	before := old.filter()
-	old.config, old.rawConfig = c.config, c.rawConfig
-	if !slices.Equal(before, old.filter()) {
+	before := old.filter
+	old.rawConfig, old.filter, old.ackPolicy, old.direct = c.rawConfig, c.filter, c.ackPolicy, c.direct
+	if !slices.Equal(before, old.filter) {
 		st.interest.remove(old)
 		st.addInterest(old)
 		st.dropUnwanted(before, old.delivered.Stream+1, st.last)
@@ -102,7 +121,7 @@ func (st *Stream) deleteConsumer(name string) Result {
 	delete(st.consumers, name)
 	st.interest.remove(c)
 	st.abandon(c.pending)
-	st.dropUnwanted(c.filter(), c.delivered.Stream+1, st.last)
+	st.dropUnwanted(c.filter, c.delivered.Stream+1, st.last)
 	return Result{}
 }
 
@@ -143,9 +162,9 @@ func (st *Stream) applyProgress(name []byte, p *Progress) Result {
 	}
 
 	// The messages that the consumer passed without leaving them pending are finished too.
-	st.dropUnwanted(c.filter(), from, c.delivered.Stream)
-	if st.Config.Retention == api.RetentionWorkQueue && c.config.AckPolicy != api.AckExplicit && !p.Reset {
-		st.scan(c.filter(), from, c.delivered.Stream, func(m ref) bool {
+	st.dropUnwanted(c.filter, from, c.delivered.Stream)
+	if st.Config.Retention == api.RetentionWorkQueue && c.ackPolicy != api.AckExplicit && !p.Reset {
+		st.scan(c.filter, from, c.delivered.Stream, func(m ref) bool {
 			if !c.pending.has(m.seq) {
 				st.remove(m, acknowledged)
 			}

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"runtime"
+	"strconv"
 	"testing"
 
 	"shoal/streams/api"
@@ -52,4 +54,30 @@ func TestProtectedStreamsKeepMessages(t *testing.T) {
 		equal(t, r.apply(0, record).Err.Code, api.CodeStreamSealed)
 	}
 	equal(t, r.run("wait 1h"), "[1]")
+}
+
+// A replica keeps the JSON of a consumer's configuration, but not the parsed form.
+func TestConsumerMemory(t *testing.T) {
+	const count = 2000
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	r := newRig(t)
+	r.apply(0, AppendCreate(nil, "A", []byte("{}"), 0))
+	before := heap()
+	for i := range count {
+		config := api.ConsumerConfig{Name: strconv.Itoa(i), Direct: i == 0}
+		config.SetRequiredLevel()
+		r.apply(0, AppendPutConsumer(nil, 1, config.Name, toJSON(config), 0, Position{}))
+	}
+	if each := (heap() - before) / count; each > 600 {
+		t.Errorf("a consumer takes %d bytes", each)
+	}
+	equal(t, r.stream().ConsumerCount(), count-1)
+	parse := r.stream().CopyConsumers()
+	r.apply(0, AppendDeleteConsumer(nil, 1, "1"))
+	equal(t, parse()[1].Config.Name, "1")
 }
