@@ -33,13 +33,14 @@ type account struct {
 	outbound  outbound // only in a cluster
 	pulls     pulls    // only in a cluster
 
-	mu      sync.RWMutex // guards streams
+	mu      sync.RWMutex // guards the rest
 	streams map[string]*stream
+	copying map[*stream]bool // those that have a mirror or sources
 }
 
 func (s *Service) startAccount(o *pubsub.AccountOptions, limits api.AccountLimits) (err error) {
 	name := o.Name
-	a := &account{service: s, name: name, streams: make(map[string]*stream)}
+	a := &account{service: s, name: name, streams: make(map[string]*stream), copying: make(map[*stream]bool)}
 	a.configure(o, limits)
 	a.lanes.account, a.fast.account = a, a
 	a.publisher = s.engine.NewPublisher(a.acknowledge)
@@ -118,15 +119,18 @@ func (a *account) streamList() []*stream {
 }
 
 // copyingStreams returns the streams that have a mirror or sources.
-func (a *account) copyingStreams() (list []*stream) {
+func (a *account) copyingStreams() []*stream {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	for _, st := range a.streams {
-		if len(st.sources.list()) > 0 {
-			list = append(list, st)
-		}
+	return slices.Collect(maps.Keys(a.copying))
+}
+
+func (a *account) setCopying(st *stream, isCopying bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if delete(a.copying, st); isCopying {
+		a.copying[st] = true
 	}
-	return list
 }
 
 // setStream makes a stream visible to clients.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
+	"shoal/streams/catalog"
 	"shoal/streams/cluster"
 )
 
@@ -142,8 +142,12 @@ func (c *clustered) config(a *account, name string) *api.StreamConfig {
 }
 
 // configs returns the configurations of the streams that clients can see, sorted by name.
-func (c *clustered) configs(account string) (list []*api.StreamConfig) {
-	for _, record := range c.cluster.List(account) {
+func (c *clustered) configs(account string) []*api.StreamConfig {
+	return visibleConfigs(c.cluster.List(account))
+}
+
+func visibleConfigs(records []*catalog.Stream) (list []*api.StreamConfig) {
+	for _, record := range records {
 		if !record.Config.IsRestoring() {
 			list = append(list, record.Config)
 		}
@@ -152,7 +156,7 @@ func (c *clustered) configs(account string) (list []*api.StreamConfig) {
 }
 
 func (c *clustered) mirrors(a *account, name string) []*api.StreamConfig {
-	return slices.DeleteFunc(c.configs(a.name), func(s *api.StreamConfig) bool { return s.Mirror == nil || s.Mirror.Name != name })
+	return visibleConfigs(c.cluster.Mirrors(a.name, name))
 }
 
 // local returns this node's replica of a stream that clients can see, or nil. That of a follower is only for reading.

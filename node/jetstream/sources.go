@@ -36,6 +36,7 @@ func (st *stream) startSources() {
 		}
 	}
 	st.sources.followers.Store(&list)
+	a.setCopying(st, len(list) > 0)
 }
 
 func activeOrigins(config *api.StreamConfig) []*api.Source {
@@ -74,6 +75,7 @@ func (st *stream) updateSources() {
 }
 
 func (st *stream) stopSources(deleted bool) {
+	st.account.setCopying(st, false)
 	for _, f := range st.sources.list() {
 		if f.Stop(); deleted {
 			f.Remove()

@@ -243,7 +243,8 @@ func (s *search) founders(nodes []NodeID, replicas int) (chosen []NodeID) {
 		} else if !s.isApart(nodes[i], chosen) {
 			s.notUnique = true
 		} else if chosen = append(chosen, nodes[i]); len(chosen) == 1 {
-			s.sort(nodes[i+1:], s.groupsOn)
+			// Each node will lead a group, so an even spread of the followers gives all the same number of replicas.
+			s.sort(nodes[i+1:], func(id NodeID) int { return s.loads[id].groups - s.loads[id].leads })
 		}
 	}
 	if len(chosen) < replicas {

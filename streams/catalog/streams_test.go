@@ -83,6 +83,31 @@ func TestPlacementsAreLimited(t *testing.T) {
 	}
 }
 
+func TestNewClusterSpreadsReplicasEvenly(t *testing.T) {
+	for _, c := range []struct{ nodes, replicas int }{{3, 2}, {5, 3}, {9, 3}, {30, 3}, {9, 5}} {
+		w := newWorld(t, make([]string, c.nodes)...)
+		for i := range c.nodes {
+			w.create(config(fmt.Sprint(i), c.replicas, 0))
+		}
+		for node, l := range w.loads() {
+			if l.leads != 1 || l.groups != c.replicas {
+				t.Errorf("%+v: %s has %+v", c, w.NodeName(node), l)
+			}
+		}
+	}
+}
+
+func TestMirrors(t *testing.T) {
+	w := newWorld(t, "")
+	for name, origin := range map[string]*api.Source{"S": nil, "M1": {Name: "S"}, "M2": {Name: "S"}, "M3": {Name: "S"}, "N": {Name: "T"}} {
+		w.create(&api.StreamConfig{Name: name, Replicas: 1, Mirror: origin})
+	}
+	w.write(w.stream("M2").Delete())
+	if got := w.Mirrors(Name{"A", "S"}); len(got) != 2 || got[0] != w.stream("M1") || got[1] != w.stream("M3") {
+		t.Errorf("got %v, want M1 and M3", got)
+	}
+}
+
 func TestAdmission(t *testing.T) {
 	for i, test := range []struct {
 		account    string
@@ -118,7 +143,7 @@ func TestUpdates(t *testing.T) {
 		"grow":               {same, config("S", 1, 1000), 0, ""},
 		"grow too much":      {same, config("S", 1, 1001), api.CodeInsufficientStorage, ""},
 		"scale":              {same, scale, 0, "123"},
-		"scale again":        {scale, config("S", 2, 600), 0, "23"},
+		"scale again":        {scale, config("S", 2, 600), 0, "12"},
 		"scale back":         {scale, same, 0, ""},
 		"move":               {same, move, 0, "2"},
 		"move in place":      {same, config("S", 1, 600, "a"), 0, ""},

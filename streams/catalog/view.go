@@ -34,6 +34,7 @@ type View struct {
 
 type account struct {
 	streams  map[string]*Stream
+	mirrors  map[string]*Stream // the streams that are mirrors
 	subjects *subjectTree
 	reserved [2]int64 // sum of max_bytes, by api.Storage
 	charged  [2]int64 // the same, times replicas
@@ -173,6 +174,7 @@ func (v *View) indexStream(s *Stream, add bool) {
 	size := int64(sign) * reservation(s.Config)
 	a := v.account(s.Account)
 	set(a.streams, s.Config.Name, s, add)
+	set(a.mirrors, s.Config.Name, s, add && s.Config.Mirror != nil)
 	for _, subject := range s.Config.Subjects {
 		a.subjects.update(subject, 0, s.Config.Name, add)
 	}
@@ -196,7 +198,7 @@ func (v *View) account(name string) *account {
 	if a := v.accounts[name]; a != nil {
 		return a
 	}
-	return &account{streams: map[string]*Stream{}, subjects: newSubjectTree()}
+	return &account{streams: map[string]*Stream{}, mirrors: map[string]*Stream{}, subjects: newSubjectTree()}
 }
 
 func (v *View) contents(home Home) contents {
@@ -211,7 +213,20 @@ func (v *View) Stream(name Name) *Stream { return v.account(name.Account).stream
 
 // Streams returns the streams of an account, sorted by name.
 func (v *View) Streams(account string) []*Stream {
-	return slices.SortedFunc(maps.Values(v.account(account).streams), func(a, b *Stream) int { return cmp.Compare(a.Config.Name, b.Config.Name) })
+	return slices.SortedFunc(maps.Values(v.account(account).streams), compareNames)
+}
+
+func compareNames(a, b *Stream) int { return cmp.Compare(a.Config.Name, b.Config.Name) }
+
+// Mirrors returns the mirrors of a stream in its account, sorted by name.
+func (v *View) Mirrors(origin Name) (list []*Stream) {
+	for _, s := range v.account(origin.Account).mirrors {
+		if s.Config.Mirror.Name == origin.Stream {
+			list = append(list, s)
+		}
+	}
+	slices.SortFunc(list, compareNames)
+	return list
 }
 
 // Accounts returns the sorted names of the accounts that have streams.

@@ -18,6 +18,13 @@ func (c *Cluster) List(account string) []*catalog.Stream {
 	return fromView(c, func(v *catalog.View) []*catalog.Stream { return v.Streams(account) })
 }
 
+// Mirrors returns the records of a stream's mirrors in its account, sorted by name.
+func (c *Cluster) Mirrors(account, name string) []*catalog.Stream {
+	return fromView(c, func(v *catalog.View) []*catalog.Stream {
+		return v.Mirrors(catalog.Name{Account: account, Stream: name})
+	})
+}
+
 // Accounts returns the sorted names of the accounts that have streams.
 func (c *Cluster) Accounts() []string { return fromView(c, (*catalog.View).Accounts) }
 
