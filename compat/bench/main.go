@@ -39,9 +39,11 @@ type options struct {
 	before  string
 	root    string
 
-	idleStreams int
-	idleSetup   time.Duration
-	warmUp      time.Duration
+	idleStreams   int
+	idleConsumers int
+	idleSetup     time.Duration
+	idleFaults    bool
+	warmUp        time.Duration
 }
 
 // Lock the main goroutine to the main thread. It starts all children, and each child dies with the thread
@@ -90,7 +92,9 @@ func parseFlags(args []string) (options, error) {
 	var only string
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.BoolVar(&o.streams, "streams", false, "measure the rows for streams, about ten minutes")
-	fs.IntVar(&o.idleStreams, "idle_streams", defaultIdleStreams, "streams of the idle rows, with 50 consumers each")
+	fs.IntVar(&o.idleStreams, "idle_streams", defaultIdleStreams, "streams of the idle rows")
+	fs.IntVar(&o.idleConsumers, "idle_consumers", defaultIdleConsumers, "consumers of each of these streams")
+	fs.BoolVar(&o.idleFaults, "idle_faults", false, "with --alone: the R3 idle row also forces a seal, and kills and restarts a node")
 	fs.DurationVar(&o.warmUp, "warm_up", warmUpTime, "`time` that streams get publishes before the measurement")
 	fs.DurationVar(&o.idleSetup, "idle_setup", 2*time.Minute, "`time` that a server gets to create them")
 	fs.BoolVar(&o.alone, "alone", false, "with --streams: leave out nats-server, for profiling or with --before")
@@ -121,6 +125,8 @@ func parseFlags(args []string) (options, error) {
 	switch {
 	case o.alone && !o.streams:
 		return o, errors.New("--alone needs --streams")
+	case o.idleFaults && !o.alone:
+		return o, errors.New("--idle_faults needs --alone")
 	case o.pairs == 0 && o.quick && o.streams:
 		o.pairs = 1
 	case o.pairs == 0 && (o.quick || o.streams):
@@ -130,8 +136,8 @@ func parseFlags(args []string) (options, error) {
 	case o.pairs < 1 || o.pairs > 100:
 		return o, errors.New("--pairs must be from 1 to 100")
 	}
-	if o.idleStreams < 1 || o.idleSetup <= 0 || o.warmUp <= 0 {
-		return o, errors.New("--idle_streams, --idle_setup and --warm_up must be positive")
+	if o.idleStreams < 1 || o.idleConsumers < 1 || o.idleSetup <= 0 || o.warmUp <= 0 {
+		return o, errors.New("--idle_streams, --idle_consumers, --idle_setup and --warm_up must be positive")
 	}
 	if o.procs < 1 || o.procs > 1024 {
 		return o, errors.New("--procs must be from 1 to 1024")

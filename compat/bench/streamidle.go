@@ -13,16 +13,23 @@ import (
 )
 
 const (
-	defaultIdleStreams = 2000
-	idleConsumers      = 50 // for each stream
-	settleTime         = 5 * time.Second
-	idleTime           = 5 * time.Second
-	memoryPoll         = 100 * time.Millisecond
+	defaultIdleStreams   = 2000
+	defaultIdleConsumers = 50 // for each stream
+	settleTime           = 5 * time.Second
+	idleTime             = 5 * time.Second
+	memoryPoll           = 100 * time.Millisecond
 )
 
 // idle measures servers with empty streams and durable pull consumers that no client uses. If nats-server cannot create
 // them all within the limits for time and memory, it is measured with those that it has.
-func (t *trial) idle() (values []float64, err error) {
+func (t *trial) idle() ([]float64, error) { return t.idleAfter(t.populate) }
+
+// idleNames returns the names of the streams, and of the consumers of each.
+func (t *trial) idleNames() (streams, consumers []string) {
+	return numbered("orders", max(t.scaled(t.bench.opts.idleStreams), 1)), numbered("worker", t.bench.opts.idleConsumers)
+}
+
+func (t *trial) idleAfter(populate func(context.Context) (int64, error)) (values []float64, err error) {
 	setup, endSetup := context.WithCancelCause(t.ctx)
 	defer endSetup(nil)
 	defer time.AfterFunc(t.bench.opts.idleSetup, func() { endSetup(errors.New("--idle_setup has passed")) }).Stop()
@@ -30,7 +37,7 @@ func (t *trial) idle() (values []float64, err error) {
 	defer func() { err = cmp.Or(stopGuard(), err, t.checkAlive()) }()
 
 	began := time.Now()
-	created, err := t.populate(setup)
+	created, err := populate(setup)
 	took := time.Since(began)
 	if err != nil {
 		err = fmt.Errorf("stopped at %d consumers: %w", created, cmp.Or(context.Cause(setup), err))
@@ -51,7 +58,7 @@ func (t *trial) idle() (values []float64, err error) {
 // populate creates the streams and consumers until ctx ends. It returns the number of consumers.
 func (t *trial) populate(ctx context.Context) (int64, error) {
 	const clients = 8
-	streams, consumers := numbered("orders", max(t.scaled(t.bench.opts.idleStreams), 1)), numbered("worker", idleConsumers)
+	streams, consumers := t.idleNames()
 	var created atomic.Int64
 	err := t.onClients(ctx, clients, func(i int, c *streamload.Conn) error {
 		for ; i < len(streams); i += clients {
@@ -70,7 +77,7 @@ func (t *trial) populate(ctx context.Context) (int64, error) {
 	return created.Load(), err
 }
 
-// guardMemory ends the setup when the servers take a quarter of the available memory, and kills them at half of it.
+// guardMemory ends nats-server's setup at a quarter of the available memory, and kills any servers at half of it.
 // In that case stop returns an error.
 func (t *trial) guardMemory(endSetup func(error)) (stop func() error) {
 	available := readKiB("/proc/meminfo", "MemAvailable:")
@@ -83,7 +90,7 @@ func (t *trial) guardMemory(endSetup func(error)) (stop func() error) {
 			case rss > available/2:
 				t.servers.kill()
 				err = fmt.Errorf("the servers were killed at %d MiB, half of the available memory; lower --idle_streams", rss>>10)
-			case rss > available/4:
+			case rss > available/4 && t.launch.name == lazyServer:
 				endSetup(errors.New("a quarter of the available memory is used"))
 			}
 		}

@@ -71,8 +71,8 @@ func (s streamReport) write(w io.Writer) error {
 	if s.opts.quick {
 		fmt.Fprintln(out, "--quick: the counts of stored messages, keys, idle streams and consumers are a tenth of those named")
 	}
-	if n := s.opts.idleStreams; n != defaultIdleStreams {
-		fmt.Fprintf(out, "--idle_streams: the idle rows have %d streams instead of %d\n", n, defaultIdleStreams)
+	if o := s.opts; o.idleStreams != defaultIdleStreams || o.idleConsumers != defaultIdleConsumers {
+		fmt.Fprintf(out, "the idle rows have %d streams with %d consumers each\n", o.idleStreams, o.idleConsumers)
 	}
 	all := table{head: []string{"scenario", "", "shoal", "lazy", "ratio", "goal, floor", "always", "ratio", "goal, floor"}}
 	change := table{head: []string{"against the earlier build", "", "now", "before", "ratio"}}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"shoal/compat/internal/streamload"
@@ -24,9 +25,17 @@ const (
 // recoveryTimeout limits the wait for a server's streams.
 const recoveryTimeout = 2 * time.Minute
 
-// selectStreamRows applies --only.
-func selectStreamRows(opts options) []streamRow {
-	return slices.DeleteFunc(slices.Clone(streamRows), func(r streamRow) bool { return !opts.only.MatchString(r.name) })
+// selectStreamRows applies --only and --idle_faults.
+func selectStreamRows(opts options) (rows []streamRow) {
+	for _, r := range streamRows {
+		if opts.idleFaults && strings.HasPrefix(r.name, "R3 idle") {
+			r.run, r.figures = (*trial).idleWithFaults, slices.Concat(r.figures, faultFigures)
+		}
+		if opts.only.MatchString(r.name) {
+			rows = append(rows, r)
+		}
+	}
+	return rows
 }
 
 // runStreams measures the rows for streams and returns the exit status.

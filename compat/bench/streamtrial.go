@@ -25,9 +25,11 @@ type trial struct {
 	store  string // holds a directory for each node
 	nodes  int
 
-	servers cluster
-	entry   int // the index of the server that clients connect to
-	conn    *streamload.Conn
+	servers  cluster
+	launches []launch // of the servers
+	killed   int      // the index of the server that killNode has ended
+	entry    int      // the index of the server that clients connect to
+	conn     *streamload.Conn
 }
 
 func (t *trial) run(row streamRow) ([]float64, error) {
@@ -65,7 +67,7 @@ func (t *trial) spawn() error {
 		if err != nil {
 			return err
 		}
-		t.servers = append(t.servers, s)
+		t.servers, t.launches = append(t.servers, s), append(t.launches, l)
 	}
 	return nil
 }
@@ -164,7 +166,7 @@ func (c cluster) kill() {
 
 func (t *trial) kill() {
 	t.servers.kill()
-	t.servers = nil
+	t.servers, t.launches = nil, nil
 	if t.conn != nil {
 		t.conn.Close()
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // ErrResponse marks an error response from the server, or a response that is wrong.
@@ -20,6 +21,33 @@ func (c *Conn) Call(name, body string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w %v", name, ErrResponse, m)
 	}
 	return m.Payload, nil
+}
+
+// Insist sends count requests, window at a time, and repeats each that is refused until the connection ends.
+// It calls onSuccess once for each request.
+func (c *Conn) Insist(count, window int, request func(i int) (subject string, body []byte), onSuccess func()) error {
+	ask := func(i int) {
+		subject, body := request(i)
+		c.Send(subject, i, body)
+	}
+	refusal := "none"
+	for sent, done := 0, 0; done < count; {
+		for ; sent < min(count, done+window); sent++ {
+			ask(sent)
+		}
+		switch m, err := c.Next(); {
+		case err != nil:
+			return fmt.Errorf("%w (last refusal: %s)", err, refusal)
+		case m.isError():
+			refusal = m.String()
+			time.Sleep(time.Millisecond)
+			ask(m.Token())
+		default:
+			done++
+			onSuccess()
+		}
+	}
+	return nil
 }
 
 func (m Msg) isError() bool { return m.Status() != 0 || bytes.Contains(m.Payload, []byte(`"error":`)) }

@@ -7,4 +7,6 @@
 // of its seed.
 //
 // Start reading at simulation_test.go.
+//
+// TestScale runs only with -nodes. It prints the figures of docs/streams-scale.md.
 package simulation

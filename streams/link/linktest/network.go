@@ -22,6 +22,8 @@ type Network struct {
 	conns     map[*conn]bool
 	latency   time.Duration
 	written   int64
+	bandwidth int64
+	idleAt    map[path]time.Time // of a server's queue for sending or receiving; the other end is empty
 }
 
 type path struct{ from, to string }
@@ -38,6 +40,23 @@ func (n *Network) Listen(server string, accept func(nc net.Conn, from string)) {
 
 // SetLatency sets the time that bytes take in one direction.
 func (n *Network) SetLatency(d time.Duration) { n.update(func() { n.latency = d }) }
+
+// SetBandwidth limits the bytes a second that each server sends, and those that it receives. Zero means no limit.
+func (n *Network) SetBandwidth(bytes int64) {
+	n.update(func() { n.bandwidth, n.idleAt = bytes, map[path]time.Time{} })
+}
+
+// transmit queues size bytes at both ends of p, and returns the time of their arrival.
+func (n *Network) transmit(p path, size int) time.Time {
+	now, longest := time.Now(), time.Duration(0)
+	if n.bandwidth > 0 {
+		for _, end := range [...]path{{from: p.from}, {to: p.to}} {
+			wait := max(n.idleAt[end].Sub(now), 0) + time.Duration(size)*time.Second/time.Duration(n.bandwidth)
+			n.idleAt[end], longest = now.Add(wait), max(longest, wait)
+		}
+	}
+	return now.Add(longest + n.latency)
+}
 
 // Cut holds back all bytes in one direction, and the end of a connection too. Dials hang in both directions.
 func (n *Network) Cut(from, to string) { n.update(func() { n.cuts[path{from, to}] = true }) }
@@ -209,7 +228,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 		case err != nil:
 			return n, err
 		case fits > 0:
-			c.peer.incoming = append(c.peer.incoming, segment{bytes.Clone(b[n : n+fits]), time.Now().Add(c.network.latency)})
+			c.peer.incoming = append(c.peer.incoming, segment{bytes.Clone(b[n : n+fits]), c.network.transmit(c.path, fits)})
 			c.peer.buffered += fits
 			c.network.written += int64(fits)
 			n += fits
