@@ -22,7 +22,7 @@ const (
 )
 
 // member runs a replica of a shared group. Its goroutine also waits for the journal. So a leader whose disk hangs
-// sends no heartbeats, and the others replace it.
+// soon sends no heartbeats, and the others replace it.
 type member struct {
 	*Replica
 	id       MemberID
@@ -32,6 +32,8 @@ type member struct {
 	status   atomic.Pointer[Status]
 	snapshot atomic.Pointer[group.Snapshot] // for peers; nil while the state is not loaded
 	term     atomic.Uint64                  // of the last leadership
+
+	isApplying atomic.Bool
 
 	// Only the replica's goroutine uses the remaining fields.
 	raft      group.Status // as of the last work
@@ -73,7 +75,7 @@ func (m *member) run() {
 	retry, backoff := time.NewTimer(0), time.Millisecond
 	defer retry.Stop()
 	for m.failure == nil && m.lifetime.Err() == nil {
-		var err error
+		isTick := false
 		select {
 		case <-m.inbox.ready:
 		case <-m.queue.ready: // also when the replica stops
@@ -87,7 +89,7 @@ func (m *member) run() {
 		case <-m.outbox.timer.C:
 			m.releaseAll()
 		case <-ticker.C:
-			err = m.tick()
+			isTick = true
 		case <-retry.C:
 			if m.raft.Term == 1 && len(m.founders) > 0 && m.founders[0] == m.id && backoff < time.Second {
 				m.store.group.Campaign()
@@ -96,7 +98,10 @@ func (m *member) run() {
 			}
 		}
 		m.busySince.Store(new(time.Now()))
-		if m.failure = err; err == nil {
+		if isTick {
+			m.failure = m.tick()
+		}
+		if m.failure == nil {
 			m.failure = m.turn()
 		}
 		m.busySince.Store(nil)
@@ -183,6 +188,8 @@ func (m *member) hasRoom(size int64) bool {
 func (m *member) finish(w group.Work) {
 	m.send(w.After)
 	m.reads.confirm(w.Reads)
+	m.isApplying.Store(true)
+	defer m.isApplying.Store(false)
 	for i := 0; i < len(w.Apply) && m.isLoaded(); i++ {
 		if w.Apply[i].Term != m.term.Load() {
 			m.resign()

@@ -79,6 +79,21 @@ func TestBusyLeaderSparesOneFollower(t *testing.T) {
 	})
 }
 
+func TestBusyLeaderKeepsTheLead(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		leader := c.leader()
+		s := leader.stream()
+		s.SetOrigin("x", 1, func(Result) { time.Sleep(3 * time.Second) })
+		pass(4 * time.Second)
+		for _, n := range c.nodes[1:] {
+			time.AfterFunc(time.Second, n.disk.Hang())
+		}
+		leader.fill(s, 1)
+		pass(time.Second)
+		equal(t, s.IsLeader(), true)
+	})
+}
+
 func TestHangingLeaderIsReplaced(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		old := c.leader()

@@ -40,7 +40,7 @@ func (m *member) send(messages []group.Message) {
 			m.sendAppend(p, message)
 			continue
 		}
-		m.transmit(message)
+		m.transmit(message, m.isLoaded())
 	}
 }
 
@@ -75,7 +75,7 @@ func (m *member) isSpare(id MemberID) bool {
 
 func (m *member) release(p *peer) {
 	if p.delayed != nil {
-		m.transmit(p.delayed)
+		m.transmit(p.delayed, m.isLoaded())
 		p.delayed = nil
 	}
 }
@@ -87,15 +87,15 @@ func (m *member) releaseAll() {
 	}
 }
 
-func (m *member) transmit(message group.Message) {
+func (m *member) transmit(message group.Message, isLoaded bool) {
 	e := group.Envelope{Group: m.group, Message: message}
 	if m.queue.frugal.Load() {
 		e.Health |= healthFull
 	}
-	if !m.isLoaded() {
+	if !isLoaded {
 		e.Health |= healthRepairing
 	}
-	if m.isLoaded() || raft.IsResponseMsg(message.GetType()) {
+	if isLoaded || raft.IsResponseMsg(message.GetType()) {
 		m.engine.opts.Network.Send(NodeOf(message.GetTo()), e)
 	}
 }

@@ -96,6 +96,7 @@ func (r *Replica) start() {
 		return
 	}
 	r.running.Go(r.member.run)
+	r.running.Go(r.member.keepAlive)
 	r.running.Go(r.member.healer.run)
 }
 
