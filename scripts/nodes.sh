@@ -210,6 +210,14 @@ is_mesh() {
 	done
 }
 
+# is_healthy: reports whether /healthz of every running node succeeds.
+is_healthy() {
+	local dir
+	for dir in $(running); do
+		[[ $(page "$dir" /healthz) =~ \"status\":\ ?\"ok\" ]] || return 1
+	done
+}
+
 # show: prints a table of the nodes.
 show() {
 	local dir pid

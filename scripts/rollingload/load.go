@@ -21,6 +21,9 @@ type options struct {
 	rate     int // total messages per second
 	requests int // total requests per second
 	readers  int // number of subscribers, and of responders, per node
+
+	streamRate int           // total publishes to streams per second; 0 means no streams
+	maxPause   time.Duration // the longest time without a successful one that is not an error
 }
 
 const (
@@ -39,6 +42,7 @@ type load struct {
 	requesters  []*client
 	responders  []*client
 	requestLog  requests
+	streams     streamLoad
 	maxDelay    atomic.Int64 // the longest time from publish to delivery, in nanoseconds
 
 	stop chan struct{}
@@ -90,6 +94,11 @@ func (l *load) connect(node int, name string) (*client, error) {
 
 // start connects all clients and starts the traffic.
 func (l *load) start() error {
+	if l.streamRate > 0 {
+		if err := l.startStreams(); err != nil {
+			return err
+		}
+	}
 	for node := range l.servers {
 		if err := l.startReaders(node); err != nil {
 			return err
@@ -263,6 +272,9 @@ func (l *load) clients() []*client {
 }
 
 func (l *load) close() {
+	for _, js := range l.streams.clients {
+		js.Conn().Close()
+	}
 	for _, c := range l.clients() {
 		c.Close()
 	}

@@ -16,6 +16,8 @@ func main() {
 	flag.IntVar(&o.rate, "rate", 5000, "messages per second")
 	flag.IntVar(&o.requests, "requests", 500, "requests per second")
 	flag.IntVar(&o.readers, "readers", 3, "subscribers and responders on each node")
+	flag.IntVar(&o.streamRate, "stream_rate", 0, "publishes per second to streams with three replicas")
+	flag.DurationVar(&o.maxPause, "max_pause", time.Second, "longest time without a successful publish to a stream")
 	flag.Parse()
 	o.servers = strings.Split(*servers, ",")
 	if err := run(o); err != nil {
@@ -41,10 +43,15 @@ func run(o options) error {
 	for steps.Scan() {
 		l.steps.begin(time.Now(), steps.Text())
 	}
+	end := time.Now()
 	l.finish(3 * time.Second)
 	fmt.Println()
 	r := l.report()
 	r.write(os.Stdout)
+	err := r.verdict()
+	if o.streamRate > 0 {
+		err = errors.Join(err, l.finishStreams(os.Stdout, end))
+	}
 	l.writeClientCounts(os.Stdout)
-	return r.verdict()
+	return err
 }
