@@ -167,6 +167,7 @@ func (d *Disk) Fill() error {
 		return err
 	}
 	defer f.Close()
+	_ = unix.Fallocate(int(f.Fd()), 0, 0, 1<<40) // fails, but quickly takes nearly all blocks
 	for _, size := range []int{1 << 20, 4096} {
 		block := make([]byte, size)
 		for err = nil; err == nil; {

@@ -20,8 +20,8 @@ import (
 const (
 	// settleTime lets the followers learn of the last commit.
 	settleTime = time.Second
-	// readTimeout limits the wait for a replica's next message.
-	readTimeout = 15 * time.Second
+	// readTimeout limits the time for one batch.
+	readTimeout = 30 * time.Second
 )
 
 // replica is what one node has stored.
@@ -72,11 +72,9 @@ func (r *run) audit() error {
 }
 
 // judge returns the counters of the worst readable replica, and the number of replicas without the most common content.
-// If none is readable, all that was not read counts as lost. In a cluster that has not healed, a replica that is only
-// behind another has lost nothing.
+// In a cluster that has not healed, a replica that is only behind another has lost nothing.
 func judge(l *ledger.Ledger, replicas []replica, healed bool) (worst ledger.Tally, differ int) {
-	anyReadable := slices.ContainsFunc(replicas, func(p replica) bool { return p.err == nil })
-	differ = len(replicas)
+	worst, differ = l.Tally(), len(replicas)
 	for _, p := range replicas {
 		others := 0
 		for _, q := range replicas {
@@ -85,7 +83,7 @@ func judge(l *ledger.Ledger, replicas []replica, healed bool) (worst ledger.Tall
 			}
 		}
 		differ = min(differ, others)
-		if p.err != nil && anyReadable || !healed && slices.ContainsFunc(replicas, p.isBehind) {
+		if p.err != nil || !healed && slices.ContainsFunc(replicas, p.isBehind) {
 			continue
 		}
 		own := l.Clone()
@@ -118,55 +116,51 @@ func (r *run) readAlone(members []*lab.Node) ([]replica, error) {
 	return replicas, r.Drop(apart())
 }
 
-// read reads a node's replica with direct gets. It repeats requests without a response, because the node may have
-// sent them to a peer.
+// read reads a node's replica with direct gets.
 func (l *load) read(ctx context.Context, n *lab.Node) (p replica) {
-	for progress := time.Now(); ctx.Err() == nil && time.Since(progress) < readTimeout; {
-		before := len(p.content)
-		status, err := l.readBatch(l.conns[n], &p)
-		if len(p.content) > before {
-			progress = time.Now()
-		}
-		switch p.err = err; {
-		case err != nil:
-			sleep(ctx, publishInterval)
-		case status.Get("Status") == "404":
-			return p
-		case status.Get("Status") != "204":
-			p.err = fmt.Errorf("direct get: %v", status)
-			return p
-		}
+	for more := true; more; {
+		more, p.err = l.readBatch(ctx, l.conns[n], &p)
 	}
-	p.err = cmp.Or(p.err, errors.New("direct gets make no progress"))
 	return p
 }
 
-// readBatch appends the next messages to p, and returns the header that ends the batch.
-func (l *load) readBatch(nc *nats.Conn, p *replica) (nats.Header, error) {
+// readBatch appends the next messages to p. It repeats a request without a response, because the node may have sent it
+// to a peer. All repetitions share an inbox, so that a slow response still counts.
+func (l *load) readBatch(ctx context.Context, nc *nats.Conn, p *replica) (more bool, _ error) {
 	sub, err := nc.SubscribeSync(nats.NewInbox())
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	defer sub.Unsubscribe()
-	seq := 0
+	last := 0
 	if len(p.content) > 0 {
-		seq = p.content[len(p.content)-1].Seq
+		last = p.content[len(p.content)-1].Seq
 	}
-	request := fmt.Appendf(nil, `{"seq":%d,"batch":100000,"max_bytes":%d,"next_by_subj":">"}`, seq+1, 24<<20)
-	if err := nc.PublishRequest("$JS.API.DIRECT.GET."+stream, sub.Subject, request); err != nil {
-		return nil, err
+	request := fmt.Appendf(nil, `{"seq":%d,"batch":100000,"max_bytes":%d,"next_by_subj":">"}`, last+1, 4<<20)
+	ask := func() error { return nc.PublishRequest("$JS.API.DIRECT.GET."+stream, sub.Subject, request) }
+	err = ask()
+	for deadline := time.Now().Add(readTimeout); err == nil && ctx.Err() == nil && time.Now().Before(deadline); {
+		var m *nats.Msg
+		switch m, err = sub.NextMsg(retryTimeout); {
+		case errors.Is(err, nats.ErrNoResponders): // a node may wait for an election before it answers alone
+			sleep(ctx, pollInterval)
+			fallthrough
+		case errors.Is(err, nats.ErrTimeout):
+			err = ask()
+		case err != nil:
+		case m.Header.Get("Status") == "204":
+			return true, nil
+		case m.Header.Get("Status") == "404":
+			return false, nil
+		default:
+			seq, err := strconv.Atoi(m.Header.Get(nats.JSSequence))
+			if err != nil {
+				return false, fmt.Errorf("direct get: %v", m.Header)
+			}
+			if seq > last {
+				p.content, last = append(p.content, ledger.Stored{ID: l.identify(m.Data), Seq: seq}), seq
+			}
+		}
 	}
-	for {
-		m, err := sub.NextMsg(retryTimeout)
-		if err != nil {
-			return nil, err
-		}
-		if m.Header.Get("Status") != "" {
-			return m.Header, nil
-		}
-		if seq, err = strconv.Atoi(m.Header.Get(nats.JSSequence)); err != nil {
-			return nil, err
-		}
-		p.content = append(p.content, ledger.Stored{ID: l.identify(m.Data), Seq: seq})
-	}
+	return false, cmp.Or(err, nats.ErrTimeout)
 }

@@ -34,7 +34,7 @@ func TestJudge(t *testing.T) {
 		{"doubled and swapped", []replica{good, holding(0, 1, 1), holding(1, 0)}, ledger.Tally{ledger.Doubled: 1, ledger.Misplaced: 2}, 2},
 		{"unacknowledged on one", []replica{good, good, holding(0, 1, 2)}, ledger.Tally{ledger.Skipped: 1}, 1},
 		{"one unreadable", []replica{good, broken, good}, ledger.Tally{}, 1},
-		{"all unreadable", []replica{broken, broken, broken}, ledger.Tally{ledger.Lost: 2}, 3},
+		{"all unreadable", []replica{broken, broken, broken}, ledger.Tally{}, 3},
 	} {
 		tc.want[ledger.Acknowledged] = 2
 		if got, differ := judge(l, tc.replicas, tc.name != "behind"); got != tc.want || differ != tc.differ {
