@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"shoal/node/transport"
@@ -45,7 +46,7 @@ func (s *Server) client(id uint64) (*client, error) {
 const maxDisconnectStep = time.Second
 
 // DisconnectAll waits for the grace period, and then ends the clients one by one in random order. It takes at most
-// duration in total. When ctx ends, it returns and leaves the remaining clients connected.
+// duration and replyWait. When ctx ends, it returns and leaves the remaining clients connected.
 func (s *Server) DisconnectAll(ctx context.Context, grace, duration time.Duration) {
 	if s.clients.count() > 0 {
 		s.pause(ctx, grace)
@@ -56,6 +57,8 @@ func (s *Server) DisconnectAll(ctx context.Context, grace, duration time.Duratio
 	}
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	s.log.Info("Closing existing clients")
+	var ending sync.WaitGroup
+	defer ending.Wait()
 	end := time.Now().Add(duration - grace)
 	for i, c := range all {
 		if i > 0 {
@@ -66,7 +69,24 @@ func (s *Server) DisconnectAll(ctx context.Context, grace, duration time.Duratio
 		if ctx.Err() != nil {
 			return
 		}
-		c.End(shutdown)
+		if c.Cork(true) {
+			ending.Go(func() { s.endCorked(ctx, c) })
+		} else {
+			c.End(shutdown)
+		}
+	}
+}
+
+// replyWait is how long DisconnectAll collects the replies to a client's requests.
+const replyWait = 50 * time.Millisecond
+
+// endCorked sends a client its last replies in one packet with the end of the connection. A client that makes one
+// request after another then sends the next to another server. Otherwise it would always lose a reply, and wait for
+// its timeout.
+func (s *Server) endCorked(ctx context.Context, c *client) {
+	s.pause(ctx, replyWait)
+	if !c.End(shutdown) {
+		c.Cork(false)
 	}
 }
 

@@ -153,6 +153,7 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 		c.lingerAfterError(lingerTime) // the peer should see the error
 	case shutdown && !l.Patient:
 		if c.closeWrite() {
+			c.Cork(false) // TLS has only written an alert
 			readRest()
 		}
 	case shutdown && flushed:

@@ -50,6 +50,7 @@ func (c *Conn) Detach() (net.Conn, State, error) {
 		c.Cut(&Ending{Reason: ReasonWriteError, Err: err})
 		return nil, State{}, err
 	}
+	c.Cork(false)
 	c.sock.nc.SetDeadline(time.Time{})
 	if t := c.sock.tls; t != nil {
 		t.in.shrink()
