@@ -82,8 +82,16 @@ func (r *run) create() {
 		`{"stream_name":%q,"config":{"durable_name":%q,"ack_policy":"explicit","ack_wait":%d}}`, stream, consumer, ackWait))
 }
 
-func (r *run) scale(replicas int) {
+// scale changes the number of replicas. It calls meanwhile without waiting for the response, because a slow response would
+// let the change finish first.
+func (r *run) scale(replicas int, meanwhile func()) {
 	r.replicas = replicas
+	r.step(fmt.Sprint("ask for ", replicas, " replicas"), func() error {
+		// The request is repeated below, so it may fail.
+		_ = r.load.conns[r.anyNode()].PublishRequest("$JS.API.STREAM.UPDATE."+stream, nats.NewInbox(), []byte(r.streamConfig()))
+		return nil
+	})
+	meanwhile()
 	r.order("STREAM.UPDATE."+stream, r.streamConfig())
 }
 

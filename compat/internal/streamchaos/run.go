@@ -155,7 +155,7 @@ func (r *run) prepare() {
 func (r *run) addBulk(count int) {
 	leader := r.leader()
 	r.step("publish large messages", func() error {
-		ctx, cancel := context.WithTimeout(r.ctx, r.Patience)
+		ctx, cancel := context.WithTimeout(r.ctx, r.Patience+time.Duration(count)*time.Second) // this is no benchmark
 		defer cancel()
 		return r.load.publishBulk(ctx, leader, count)
 	})

@@ -108,10 +108,11 @@ const changeTime = time.Second
 func (r *run) scaleAndKill() {
 	for _, replicas := range []int{5, 1, 3} {
 		leader := r.leader()
-		r.scale(replicas)
-		r.sleep(rand.N(changeTime))
-		r.kill(leader)
-		r.start(leader)
+		r.scale(replicas, func() {
+			r.sleep(rand.N(changeTime))
+			r.kill(leader)
+			r.start(leader)
+		})
 		r.awaitReplicated()
 	}
 }
@@ -145,12 +146,15 @@ func (r *run) mix() {
 	r.Fault /= 3
 	for range 6 {
 		victim := r.members()[rand.N(2)]
+		fault := func() {
+			r.sleep(rand.N(changeTime))
+			faults[rand.N(len(faults))](victim)
+		}
 		if rand.N(3) == 0 {
 			r.stepDown()
+			fault()
 		} else {
-			r.scale(3 + 5 - r.replicas)
+			r.scale(3+5-r.replicas, fault)
 		}
-		r.sleep(rand.N(changeTime))
-		faults[rand.N(len(faults))](victim)
 	}
 }
