@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"shoal/streams"
@@ -184,5 +185,27 @@ func TestLocalStreamsAreAdopted(t *testing.T) {
 		n.Start()
 		c.WantMessages("NAME", "old")
 		c.WantMessages("SUBJECT", "old")
+	})
+}
+
+func TestWipedMajorityDoesNotDenyStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3)
+		c.Create(api.StreamConfig{Name: "S", Replicas: 3})
+		nodes := c.Nodes()
+		c.WantMessages("S")
+		nodes[0].LoseDisk()
+		nodes[1].LoseDisk()
+		nodes[2].Stop()
+		nodes[0].Start()
+		nodes[1].Start()
+		c.Settle()
+		nodes[2].Start()
+		c.Await(time.Minute, func() error {
+			if _, err := c.Any().AwaitLeader(c.Context(), clustertest.Account, "S"); err == nil || err.Code != api.CodeUnavailable {
+				return fmt.Errorf("got %v, want 10008", err)
+			}
+			return nil
+		})
 	})
 }

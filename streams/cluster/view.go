@@ -75,7 +75,9 @@ func (c *Cluster) Sync(ctx context.Context) error {
 		if err == nil {
 			err = c.refresh(ctx)
 		}
-		if err == nil && c.replica(catalog.GroupID) != s.Replica() {
+		// The catalog of a cluster that has given way says nothing about the streams of its successor.
+		isDissolved := fromView(c, func(v *catalog.View) bool { return v.Meta.Dissolved })
+		if err == nil && (isDissolved || c.replica(catalog.GroupID) != s.Replica()) {
 			err = errNoCatalog
 		}
 		if err != nil {
