@@ -32,6 +32,7 @@ func TestCompression(t *testing.T) {
 			r.do(func(done func(Result)) { r.Stream("A", "S").DeleteMsg(uint64(n-10), true, done) })
 			pass(time.Minute)
 			r.powerCut()
+			pass(0) // The sealer first forgets the files that the last seal has replaced.
 		}
 	})
 }

@@ -237,6 +237,11 @@ func (m *member) tick() error {
 	if m.ticks%2 == 0 {
 		m.reads.repeat()
 	}
+	if isIdle := m.recentCommit() == m.raft.Commit; isIdle && !m.queue.frugal.Load() {
+		if err := m.store.group.SaveCommit(); err != nil && !isTemporary(err) {
+			return err
+		}
+	}
 	defer m.publishStatus()
 	if m.epoch != 0 {
 		m.yieldIfFull()

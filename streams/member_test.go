@@ -39,6 +39,19 @@ func TestCutOffLeader(t *testing.T) {
 	})
 }
 
+func TestLoneReplicaKeepsWhatItHadApplied(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		c.fill(2)
+		pass(time.Second)
+		for _, n := range c.nodes {
+			c.crash(n)
+		}
+		n := c.nodes[2]
+		c.start(n)
+		n.verifyStream(n.stream(), 2)
+	})
+}
+
 func TestTransferCommitsTheQueue(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		old := c.leader()
@@ -52,6 +65,7 @@ func TestTransferCommitsTheQueue(t *testing.T) {
 
 func TestBusyLeaderSparesOneFollower(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
+		pass(time.Second)
 		leader, seq := c.leader(), uint64(0)
 		burst := func() time.Duration {
 			start := time.Now()

@@ -205,6 +205,7 @@ func TestByteLimitsHoldAcrossGroups(t *testing.T) {
 			if u := c.Any().Usage(c.Context(), account); u.Storage != 6*c.LeaderOf("A").Stream("A").State().Bytes || u.Streams != 3 {
 				t.Errorf("usage %+v", u)
 			}
+			time.Sleep(6 * time.Second) // The replicas save their commit indexes.
 			disk := c.Nodes()[0].Disk
 			syncs := disk.Syncs()
 			if time.Sleep(6 * time.Second); disk.Syncs() != syncs {

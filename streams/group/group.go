@@ -60,6 +60,7 @@ type Group struct {
 	log     *storage
 	busy    bool      // between Next and Written
 	applied uint64    // the last index that Next has handed out
+	saved   uint64    // the commit index on disk
 	held    [][]byte  // the data of the entries of type heldEntry, in order
 	compact *Snapshot // waits for the next Work
 	err     error
@@ -96,7 +97,7 @@ func Open(j *journal.Journal, opts Options) (*Group, error) {
 }
 
 func (g *Group) start() (err error) {
-	g.applied = g.log.base()
+	g.applied, g.saved = g.log.base(), g.log.hard.commit
 	g.node, err = raft.NewRawNode(&raft.Config{
 		ID:                        g.id,
 		ElectionTick:              ElectionTicks,

@@ -53,3 +53,17 @@ func (g *Group) Rewrite() error {
 	}
 	return s.journal.Replace(s.group, append(records, s.hard.record(s.group, s.base())))
 }
+
+// SaveCommit writes the commit index if no other write has taken it along. A replica that restarts without a majority
+// then still has all that it had applied.
+func (g *Group) SaveCommit() error {
+	s := g.log
+	if g.err != nil || g.saved == s.hard.commit {
+		return g.err
+	}
+	err := s.journal.Append([]journal.Record{s.hard.record(s.group, s.base())})
+	if err == nil {
+		g.saved = s.hard.commit
+	}
+	return err
+}

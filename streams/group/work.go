@@ -132,7 +132,7 @@ func (g *Group) addRecords(w *Work) {
 		needed = needed || e.GetType() != pb.EntryNormal
 	}
 	if needed {
-		w.Write = append(w.Write, s.hard.record(s.group, base))
+		w.Write, g.saved = append(w.Write, s.hard.record(s.group, base)), s.hard.commit
 	}
 }
 
