@@ -167,7 +167,7 @@ func TestHealing(t *testing.T) {
 				}
 				c.verify(19)
 				for _, n := range c.nodes {
-					equal(t, n.Stats().Healed, 1)
+					equal(t, n.Stats().Healed > 0, true) // A check of the old copy may end after the new one has arrived.
 				}
 			})
 		})
