@@ -2,6 +2,7 @@ package streams
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -78,5 +79,25 @@ func (in *inbox) take(spare []group.Envelope) (envelopes []group.Envelope, tasks
 	defer in.mu.Unlock()
 	envelopes, tasks = in.envelopes, in.tasks
 	in.envelopes, in.size, in.tasks = spare[:0], 0, nil
-	return envelopes, tasks
+	return dropOldHeartbeats(envelopes), tasks
+}
+
+// dropOldHeartbeats keeps only the last heartbeat and the last response to one from each sender. Hundreds pile up while a
+// disk hangs, and for each response a leader would read and send the same missing entries again.
+func dropOldHeartbeats(envelopes []group.Envelope) []group.Envelope {
+	type key struct {
+		from MemberID
+		kind pb.MessageType
+	}
+	seen := make([]key, 0, 8)
+	for i, e := range slices.Backward(envelopes) {
+		switch k := (key{e.Message.GetFrom(), e.Message.GetType()}); {
+		case k.kind != pb.MsgHeartbeat && k.kind != pb.MsgHeartbeatResp:
+		case slices.Contains(seen, k):
+			envelopes[i].Message = nil
+		default:
+			seen = append(seen, k)
+		}
+	}
+	return slices.DeleteFunc(envelopes, func(e group.Envelope) bool { return e.Message == nil })
 }
