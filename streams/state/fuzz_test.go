@@ -68,7 +68,7 @@ func FuzzApply(f *testing.F) {
 		r := newRig(t)
 		for _, records := range [][]byte{first, second} {
 			if err := r.try(time.Second, records); err != nil {
-				equal(t, errors.Is(err, ErrMalformed), true)
+				equal(t, errors.Is(err, ErrMalformed) || errors.Is(err, ErrVersion), true) // A piece of a move has a version.
 				return
 			}
 			r.restart(1)
