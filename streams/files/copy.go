@@ -40,10 +40,10 @@ func Receive(fs disk.FS, name string, size int64, hash Hash, r io.Reader) error 
 
 // receive fills the empty file from r, checks it and syncs it.
 func (f *File) receive(r io.Reader, size int64) error {
-	buf := buffers.Get().(*buffer)
-	defer buffers.Put(buf)
 	limit := trailerOffset(size) + tableSize(size) + trailerSize
-	n, err := io.CopyBuffer(&pacedWriter{file: f.file}, io.LimitReader(r, limit+1), buf[:])
+	buf := getBuffer(limit)
+	defer putBuffer(buf)
+	n, err := io.CopyBuffer(&pacedWriter{file: f.file}, io.LimitReader(r, limit+1), buf)
 	if err != nil {
 		return err
 	}

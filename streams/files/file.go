@@ -121,9 +121,9 @@ func (f *File) verifyBlocks() error {
 
 // eachBlock reads and checks the blocks in [block, end), and passes each with its checksum to visit.
 func (f *File) eachBlock(block, end int64, visit func([]byte)) error {
-	buf := buffers.Get().(*buffer)
-	defer buffers.Put(buf)
 	limit := min(end*blockSize, trailerOffset(f.size))
+	buf := getBuffer(limit - block*blockSize)
+	defer putBuffer(buf)
 	for block < end {
 		b := buf[:min(bufferSize, limit-block*blockSize)]
 		if err := f.readBlocks(b, block*blockSize); err != nil {

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"hash"
 	"hash/crc32"
-	"sync"
 
 	"shoal/streams/disk"
 )
@@ -63,10 +62,3 @@ func appendTrailer(b []byte, size int64, h Hash, version uint32) []byte {
 	b = binary.LittleEndian.AppendUint32(b, version)
 	return binary.LittleEndian.AppendUint32(b, checksum(b[start:], 0))
 }
-
-// bufferSize is the most that one system call reads or writes.
-const bufferSize = 1 << 20
-
-type buffer = [bufferSize]byte
-
-var buffers = sync.Pool{New: func() any { return new(buffer) }}

@@ -123,8 +123,8 @@ func (f *File) readBlocks(p []byte, offset int64) (err error) {
 
 // decode fills p from a compressed frame, without its first skip bytes.
 func (f *File) decode(p []byte, frame, skip int64) error {
-	buf := buffers.Get().(*buffer)
-	defer buffers.Put(buf)
+	buf := getBuffer(bufferSize)
+	defer putBuffer(buf)
 	start := f.frames[frame]
 	stored, blocks := buf[:f.frames[frame+1]-start], buf[frameSize:][:f.plainLength(frame)]
 	if err := f.read(stored, start); err != nil {

@@ -29,7 +29,7 @@ func Create(fs disk.FS, name string) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{fs: fs, name: name, file: f, buf: buffers.Get().(*buffer)[:0], hash: sha256.New()}, nil
+	return &Writer{fs: fs, name: name, file: f, buf: getBuffer(bufferSize)[:0], hash: sha256.New()}, nil
 }
 
 // Compress compresses the parts of the content for which wanted returns true. It changes neither the hash nor
@@ -107,6 +107,6 @@ func (w *Writer) Abort() {
 
 func (w *Writer) close() {
 	w.file.Close()
-	buffers.Put((*buffer)(w.buf[:bufferSize]))
+	putBuffer(w.buf)
 	w.file, w.buf, w.err = nil, nil, os.ErrClosed
 }
