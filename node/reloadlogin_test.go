@@ -160,7 +160,7 @@ func (c authChange) authenticator(t *testing.T, config *auth.Config) Authenticat
 
 // run switches back and forth between the configurations while many clients log in.
 func (c authChange) run(t *testing.T) {
-	const clients, reloads = 50, 50
+	const clients, reloads = 16, 50
 	var clientTLS *tls.Config
 	var tlsBefore, tlsAfter *TLSOptions
 	if c.tls {

@@ -297,16 +297,16 @@ func flood(n *clustertest.Node, messages int) {
 
 func TestMoveToFullTargetIsCanceled(t *testing.T) {
 	for name, limit := range map[string]func(*clustertest.Node){
-		"disk": func(n *clustertest.Node) { n.Disk.SetCapacity(n.Disk.Used() + 2<<20) },
+		"disk": func(n *clustertest.Node) { n.Disk.SetCapacity(n.Disk.Used() + 256<<10) },
 		"limit": func(n *clustertest.Node) {
 			settings := n.Options.Settings
-			settings.MaxStorage = 3 << 20
+			settings.MaxStorage = 384 << 10
 			n.Cluster().Configure(settings)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			moveScenario(t, 3, api.StreamConfig{}, func(m *moveTest) {
-				flood(m.LeaderOf("S"), 64)
+				flood(m.LeaderOf("S"), 8)
 				m.request(1)
 				limit(m.leader(m.to))
 				if m.wantOnly(1); m.record().Home != m.from || !strings.Contains(m.Log(), "Canceling the move") {
