@@ -33,7 +33,7 @@ func TestDashboardStreams(t *testing.T) {
 	})
 
 	s := openDashboard(t, b, m.Nodes[0].MonitorURL())
-	must(t, s.page.Navigate(s.ctx, m.Nodes[0].MonitorURL()+"/streams"))
+	must(t, s.page.Navigate(stepContext(t), m.Nodes[0].MonitorURL()+"/streams"))
 	awaitColumn := func(table, title, want string) {
 		t.Helper()
 		s.await(fmt.Sprintf(`[...document.querySelectorAll("#%s tbody tr")].map(row => row.cells[
@@ -55,7 +55,7 @@ func TestDashboardStreams(t *testing.T) {
 	awaitColumn("streams", "replicas", "2 of 3, node2 offline")
 	if file := os.Getenv("COMPAT_SCREENSHOT"); file != "" {
 		s.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1280, "height": 900, "deviceScaleFactor": 1, "mobile": false})
-		must(t, s.page.Screenshot(s.ctx, file))
+		must(t, s.page.Screenshot(stepContext(t), file))
 	}
 	must(t, m.Nodes[1].Kill())
 	awaitColumn("streams", "replicas", "no leader")

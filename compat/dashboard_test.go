@@ -32,28 +32,32 @@ const legible = `["mesh", "rates"].every(id => {
 // dashboardPage is a browser tab that shows the dashboard.
 type dashboardPage struct {
 	t    *testing.T
-	ctx  context.Context
 	page *browser.Page
+}
+
+// stepContext limits one call to the browser. A whole test may take much longer on a busy machine.
+func stepContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
+	t.Cleanup(cancel)
+	return ctx
 }
 
 // openDashboard opens the dashboard at a server's monitoring URL.
 func openDashboard(t *testing.T, b *browser.Browser, url string) *dashboardPage {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
-	t.Cleanup(cancel)
-	page, err := b.Open(ctx, url+"/")
+	page, err := b.Open(stepContext(t), url+"/")
 	must(t, err)
-	return &dashboardPage{t, ctx, page}
+	return &dashboardPage{t, page}
 }
 
 // in returns the same page for a subtest.
-func (s *dashboardPage) in(t *testing.T) *dashboardPage { return &dashboardPage{t, s.ctx, s.page} }
+func (s *dashboardPage) in(t *testing.T) *dashboardPage { return &dashboardPage{t, s.page} }
 
 // eval evaluates an expression on the page and reports whether it is true.
 func (s *dashboardPage) eval(expression string) bool {
 	s.t.Helper()
 	var yes bool
-	must(s.t, s.page.Evaluate(s.ctx, "Boolean("+expression+")", &yes))
+	must(s.t, s.page.Evaluate(stepContext(s.t), "Boolean("+expression+")", &yes))
 	return yes
 }
 
@@ -65,7 +69,7 @@ func (s *dashboardPage) await(expression string) {
 
 func (s *dashboardPage) call(method string, params map[string]any) {
 	s.t.Helper()
-	must(s.t, s.page.Call(s.ctx, method, params, nil))
+	must(s.t, s.page.Call(stepContext(s.t), method, params, nil))
 }
 
 // press presses and releases a key.
@@ -161,7 +165,7 @@ func TestDashboard(t *testing.T) {
 		t.Error("a client name was rendered as HTML")
 	}
 	if file := os.Getenv("COMPAT_SCREENSHOT"); file != "" {
-		must(t, s.page.Screenshot(s.ctx, file))
+		must(t, s.page.Screenshot(stepContext(t), file))
 	}
 }
 

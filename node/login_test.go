@@ -47,7 +47,7 @@ func loginAttempts(t *testing.T, n *Node, ip, user string) int {
 // TestGuessingCausesNoLockout guesses one user's password. Other users at the same address must log in at the
 // first attempt, and that user at the second at the latest.
 func TestGuessingCausesNoLockout(t *testing.T) {
-	hash, err := bcrypt.GenerateFromPassword([]byte("p"), bcrypt.MinCost+2)
+	hash, err := bcrypt.GenerateFromPassword([]byte("p"), bcrypt.MinCost)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,8 +12,8 @@ import (
 
 const replicated = `,"num_replicas":3,"allow_direct":true`
 
+// TestClusterAnswersOnEachNode is not parallel, because its requests must meet the deadlines of the server.
 func TestClusterAnswersOnEachNode(t *testing.T) {
-	t.Parallel()
 	list := startCluster(t)
 	c := list[3].join("A")
 	c.create("S", replicated)
@@ -74,8 +74,8 @@ func TestClusterAnswersOnEachNode(t *testing.T) {
 	c.call("STREAM.NAMES", "", `"total":0`)
 }
 
+// TestPlannedChanges is not parallel, because its requests must meet the deadlines of the server.
 func TestPlannedChanges(t *testing.T) {
-	t.Parallel()
 	list := startCluster(t)
 	c, admin, puller, pushed := list[3].join("A"), list[0].join("A"), list[1].join("A"), list[2].watch("A", "pushed")
 	again := list[3].watch("A", "again")

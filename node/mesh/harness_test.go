@@ -88,11 +88,12 @@ func newMesh(t testing.TB, o Options, accounts ...pubsub.AccountOptions) *Mesh {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.keyCache.keys = map[[2]string][]byte{{"u", "opensesame"}: testKey()}
+	m.keyCache.keys = map[[2]string][]byte{{"u", "opensesame"}: testKey(), {"CN=member", "s3cret"}: testKey()}
 	return m
 }
 
 // testKey derives the key of the usual password only once, because that is slow by design.
+// It also stands in for the key of TestRouteCertificates, where all nodes have the same password.
 var testKey = sync.OnceValue(func() []byte { return new(keyCache).key("u", "opensesame") })
 
 // start runs a mesh as a node does, until the test ends.

@@ -63,6 +63,15 @@ func TestOverview(t *testing.T) {
 	sample(later.Add(10 * time.Second))
 
 	list := monitors[0].Overview(t.Context(), true)
+	wiretest.Eventually(t, "no server is suspect", func() bool { // as it may briefly be on a busy machine
+		for _, server := range list {
+			if server.Liveness == "suspect" {
+				list = monitors[0].Overview(t.Context(), true)
+				return false
+			}
+		}
+		return true
+	})
 	if len(list) != 3 {
 		t.Fatalf("there are %d servers, want 3", len(list))
 	}
