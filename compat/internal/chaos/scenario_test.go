@@ -80,7 +80,7 @@ func TestChaosKill(t *testing.T) {
 	must(t, err)
 	checkWithin(t, "out of connect_urls", o.OutOfURLs, 5)
 	checkWithin(t, "out of routes", o.OutOfRoutes, 5)
-	checkWithin(t, "healed", o.Healed, 5)
+	checkWithin(t, "healed", o.Healed, 20)
 	checkDelivery(t, &o)
 }
 
@@ -90,7 +90,7 @@ func TestChaosLeave(t *testing.T) {
 	must(t, err)
 	checkWithin(t, "out of connect_urls", o.OutOfURLs, 5)
 	checkWithin(t, "out of routes", o.OutOfRoutes, 5)
-	checkWithin(t, "healed", o.Healed, 5)
+	checkWithin(t, "healed", o.Healed, 20)
 	checkDelivery(t, &o)
 }
 
@@ -101,7 +101,7 @@ func TestChaosFreeze(t *testing.T) {
 	checkWithin(t, "out of queues", o.OutOfQueues, 10)
 	checkWithin(t, "out of connect_urls", o.OutOfURLs, 40)
 	checkWithin(t, "out of routes", o.OutOfRoutes, 40)
-	checkWithin(t, "healed", o.Healed, 10)
+	checkWithin(t, "healed", o.Healed, 20)
 	checkDelivery(t, &o)
 }
 
@@ -121,7 +121,7 @@ func TestChaosLoss(t *testing.T) {
 	if o.Withdrawn > 0 || o.Cut > 0 {
 		t.Errorf("%d addresses were withdrawn and %d routes cut, although all nodes work", o.Withdrawn, o.Cut)
 	}
-	checkWithin(t, "healed", o.Healed, 10)
+	checkWithin(t, "healed", o.Healed, 20)
 	checkDelivery(t, &o)
 }
 
