@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 )
 
@@ -49,7 +50,7 @@ func keyProof(key, nonce []byte) []byte {
 func (s *stream) dialHandshake(keys [][]byte) error {
 	var hello [1 + nonceSize]byte
 	if _, err := io.ReadFull(s.Conn, hello[:]); err != nil {
-		return errors.New("the other server does not accept gossip from this one; does it have the cluster password?")
+		return fmt.Errorf("the other server does not accept gossip from this one; does it have the cluster password? (%w)", err)
 	}
 	encrypted := hello[0] != 0
 	answer := []byte{byte(len(keys))}
