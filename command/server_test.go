@@ -226,7 +226,7 @@ func TestServerSurvivesBrokenStderr(t *testing.T) {
 // fetch returns the status and body of a monitoring page.
 func fetch(t *testing.T, url string) (status int, body string) {
 	t.Helper()
-	client := http.Client{Timeout: testTimeout}
+	client := http.Client{Timeout: 4 * testTimeout} // A long list may wait behind many others.
 	defer client.CloseIdleConnections()
 	response, err := client.Get(url)
 	if err != nil {

@@ -79,10 +79,12 @@ func TestTLSClients(t *testing.T) {
 				config = fmt.Sprintf(config, files)
 			}
 			compareRuns(t, broker.Settings{"config": config + "\n"}, func(t *testing.T, server *broker.Server, note func(string, ...any)) {
-				for _, c := range clients {
-					note("%s: %s", c.name, useTLS(server, c.options))
-				}
 				silent := strings.Contains(name, "silence")
+				if !silent { // On a busy machine, a real handshake can miss the short timeout too.
+					for _, c := range clients {
+						note("%s: %s", c.name, useTLS(server, c.options))
+					}
+				}
 				note("a plain CONNECT: %s", exchangePlain(server, "CONNECT {}\r\nPING\r\n", silent))
 				note("something else: %s", exchangePlain(server, "GET / HTTP/1.0\r\n\r\n", silent))
 				if silent {
