@@ -72,6 +72,8 @@ func (c *Consumer) Start() {
 	c.do(func(t *turn) {
 		if t.started, t.activity.last = true, t.now; t.push == nil {
 			t.activity.last = t.now.add(firstPullGrace)
+		} else if t.cursor.Pending() > maxEagerBacklog {
+			t.pace.notBefore = t.now.add(backlogDelay)
 		}
 		t.advise("CREATED", "consumer_action", fields{"action": "create"})
 		if t.paused {

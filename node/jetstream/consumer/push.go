@@ -3,6 +3,7 @@ package consumer
 import (
 	"crypto/rand"
 	"strconv"
+	"time"
 
 	"shoal/node/pubsub"
 	"shoal/streams/api"
@@ -12,6 +13,13 @@ import (
 const (
 	minWindow = 2 << 20
 	maxWindow = 32 << 20
+)
+
+// A new consumer with a larger backlog waits a moment. A client can set the limits of its subscription only after it has
+// the response, and the messages would otherwise arrive together with that.
+const (
+	maxEagerBacklog = 32
+	backlogDelay    = 2 * time.Millisecond
 )
 
 // pushState is the state of a consumer with a deliver subject.
