@@ -13,8 +13,8 @@ import (
 	"shoal/streams/api"
 )
 
-// Version is the version of shoal.
-const Version = "0.1.0"
+// Version is the version of shoal. Only the linker changes it: -X shoal/node.Version=1.2.3.
+var Version = "0.1.0"
 
 // ProtocolVersion is the version that INFO announces. Client libraries parse it as a semantic
 // version and switch features on by it, so it names the nats-server release whose client protocol
