@@ -17,6 +17,7 @@ import (
 	"shoal/node"
 	"shoal/node/auth"
 	"shoal/node/config"
+	"shoal/node/config/errtext"
 )
 
 // clusterFlags returns the server's cluster flags.
@@ -89,17 +90,17 @@ func (v clusterValue) Set(text string) error {
 		c.Password, given = u.User.Password()
 		switch {
 		case c.User == "" || given && c.Password == "":
-			return fmt.Errorf("%s: needs both a user and a password before the @, or neither", config.RedactURL(text))
+			return fmt.Errorf("%s: needs both a user and a password before the @, or neither", errtext.RedactURL(text))
 		case auth.CheckSecret(c.Password) != nil:
 			return fmt.Errorf("%s: the password looks like a bcrypt hash but is damaged, "+
-				"quote it so that the shell does not expand $", config.RedactURL(text))
+				"quote it so that the shell does not expand $", errtext.RedactURL(text))
 		}
 	}
 	if c.Host = u.Hostname(); c.Host == "" {
 		c.Host = node.DefaultHost
 	}
 	if c.Port, err = config.ListenPort(u, text); err != nil {
-		return fmt.Errorf("%s: %w", config.RedactURL(text), err)
+		return fmt.Errorf("%s: %w", errtext.RedactURL(text), err)
 	}
 	*v.cluster = c
 	return nil

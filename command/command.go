@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -13,6 +12,7 @@ import (
 	"shoal/command/client"
 	"shoal/command/console"
 	"shoal/command/secrets"
+	"shoal/command/usage"
 	"shoal/node"
 	"shoal/node/config"
 )
@@ -27,11 +27,7 @@ func Main() int {
 // run executes the command line and returns the exit status. It prints each error on one line, which suits
 // both terminals and service logs. A configuration file can yield several errors.
 func run(args []string, std console.Streams) int {
-	if len(args) == 3 && isHelpFlag(args[1]) && !strings.HasPrefix(args[2], "-") {
-		args = []string{args[0], "help", args[2]} // package cli accepts a command name after --help, but not "all"
-	}
-	app := newApp(args, std)
-	if err := app.Run(flagsFirst(app, args)); err != nil {
+	if err := execute(args, std); err != nil {
 		if config.HasInvitation(err.Error()) {
 			err = config.ErrInvitation // keep the token out of the logs of scripts
 		}
@@ -47,21 +43,33 @@ func run(args []string, std console.Streams) int {
 	return 0
 }
 
+func execute(args []string, std console.Streams) error {
+	if isNATSServer(args[0]) {
+		var version bool
+		if args, version = fromNATSServer(args); version {
+			_, err := fmt.Fprintf(std.Out, "%s: v%s\n", natsServer, node.ProtocolVersion)
+			return err
+		}
+	}
+	return usage.Run(newApp(args, std), commonFlags, args, std)
+}
+
+// commonFlags are the server flags that the short help lists.
+var commonFlags = []string{"config", "addr", "port", "jetstream", "user", "pass", "tlscert", "tlskey", "join", "cluster_pass_file", "log", "debug", "http_port"}
+
 func newApp(args []string, std console.Streams) *cli.App {
 	settings := newSettings()
-	app := &cli.App{
-		Name:    "shoal",
-		Usage:   "a message broker that speaks the NATS protocol",
+	return &cli.App{
 		Version: node.Version,
-		Flags:   cacheNames(settings.flags()),
+		Flags:   settings.flags(),
 		Commands: slices.Concat(
 			client.Commands(std),
 			admin.Commands(std),
-			[]*cli.Command{passwdCommand(std), helpCommand(std), versionCommand()},
+			[]*cli.Command{passwdCommand(std)},
 		),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return unknownCommand(c.App, c.Args().First())
+				return usage.UnknownCommand(c.App, c.Args().First())
 			}
 			if settings.signal != "" {
 				return sendSignal(settings.signal)
@@ -75,7 +83,7 @@ func newApp(args []string, std console.Streams) *cli.App {
 			for _, name := range c.LocalFlagNames() {
 				// A misplaced token would leak as a server name or a file name.
 				if name != "invite" && config.HasInvitation(c.String(name)) {
-					return fmt.Errorf("%s: %w", dashed(name), config.ErrInvitation)
+					return fmt.Errorf("%s: %w", usage.Dashed(name), config.ErrInvitation)
 				}
 			}
 			for _, secret := range []string{"user", "pass", "auth", "cluster_pass_file"} {
@@ -86,43 +94,5 @@ func newApp(args []string, std console.Streams) *cli.App {
 			}
 			return start(c.Context, settings, args[1:], std)
 		},
-		OnUsageError: usageError,
-		// By default, package cli prints the error and exits. Leave that to the caller.
-		ExitErrHandler: func(*cli.Context, error) {},
-		// A header may contain a comma.
-		DisableSliceFlagSeparator: true,
-		HideHelpCommand:           true,
-		Reader:                    std.In,
-		Writer:                    std.Out,
-		ErrWriter:                 std.Err,
 	}
-	app.CustomAppHelpTemplate = serverHelp(app, slices.Contains(args, allHelp))
-	app.Flags = append(app.Flags, cli.HelpFlag) // package cli omits the flag when a help command exists
-	for _, command := range app.Commands {
-		command.Before = refuseServerFlags
-		prepareCommand(command, "shoal "+command.Name)
-	}
-	return app
-}
-
-// prepareCommand sets the help page and the error handling of a command and its actions.
-func prepareCommand(command *cli.Command, fullName string) {
-	command.HideHelpCommand = true // allow "help" as a subject
-	command.OnUsageError = usageError
-	command.CustomHelpTemplate = commandHelp(command, fullName)
-	for _, action := range command.Subcommands {
-		prepareCommand(action, fullName+" "+action.Name)
-		command.Action = explainActions
-	}
-}
-
-// refuseServerFlags keeps `shoal -p 4333 pub …` from ignoring the port silently.
-func refuseServerFlags(c *cli.Context) error {
-	server := c.Lineage()[1]
-	// NumFlags ignores flags set by the environment, which applies to all commands. Such flags come last in
-	// LocalFlagNames.
-	if server.NumFlags() > 0 {
-		return fmt.Errorf("%s: is a flag of the server; the flags of %q come after it", dashed(server.LocalFlagNames()[0]), c.Command.HelpName)
-	}
-	return nil
 }

@@ -88,6 +88,7 @@ func (d *daemon) announce() error {
 			Log:            d.log.Logger,
 			ClusterOptions: func() *node.ClusterOptions { return &d.settings().Node.Cluster },
 			Clusterz:       d.Clusterz,
+			Healthz:        d.monitor.Healthz,
 			Leave:          d.requestLeave,
 			Reload:         d.requestReload,
 			GossipKeys:     d.gossipKeys,

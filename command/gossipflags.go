@@ -13,6 +13,7 @@ import (
 	"shoal/command/console"
 	"shoal/command/secrets"
 	"shoal/membership"
+	"shoal/node/config"
 )
 
 // gossipFlags returns the server's gossip flags.
@@ -22,7 +23,7 @@ func gossipFlags(s *settings) []cli.Flag {
 		&cli.GenericFlag{Category: categoryCluster, Name: "join",
 			Usage: "join the cluster through these `ADDRS`, separated by commas: host, host:port or srv://name; one running " +
 				"server is enough",
-			Value: cmdline.JoinAddrs(&c.Join)},
+			Value: cmdline.JoinAddrs(&c.Join, config.CheckJoin)},
 		&cli.GenericFlag{Category: categoryCluster, Name: "gossip_profile",
 			Usage: "gossip timing for the network: local, lan or wan, `PROFILE`", Value: profileValue{&c.GossipProfile}},
 		&cli.StringFlag{Category: categoryCluster, Name: "gossip_key",

@@ -27,7 +27,7 @@ func signalCommands() map[string]syscall.Signal {
 	}
 }
 
-// sendSignal executes --signal. request is COMMAND, COMMAND=PID or COMMAND=PIDFILE.
+// sendSignal executes --signal. request is COMMAND, COMMAND=PID, COMMAND=PREFIX* or COMMAND=PIDFILE.
 func sendSignal(request string) error {
 	command, target, targeted := strings.Cut(request, "=")
 	commands := signalCommands()
@@ -36,16 +36,39 @@ func sendSignal(request string) error {
 		known := slices.Sorted(maps.Keys(commands))
 		return fmt.Errorf("--signal: %q is not a command, use %s", command, strings.Join(known, ", "))
 	}
-	var pid int
-	var err error
-	if targeted {
-		pid, err = resolvePID(target)
-	} else {
-		pid, err = onlyServer()
-	}
+	pids, err := signalTargets(target, targeted)
 	if err != nil {
 		return fmt.Errorf("--signal: %w", err)
 	}
+	for _, pid := range pids {
+		err = errors.Join(err, signalProcess(pid, sig))
+	}
+	return err
+}
+
+// signalTargets returns the processes that target names, or the only server if there is no target.
+func signalTargets(target string, targeted bool) ([]int, error) {
+	prefix, all := strings.CutSuffix(target, "*")
+	if targeted && !all {
+		pid, err := resolvePID(target)
+		return []int{pid}, err
+	}
+	pids, err := findServers(prefix)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(pids) == 0 && prefix != "":
+		return nil, fmt.Errorf("no server has a process ID that begins with %s", console.Quote(prefix))
+	case len(pids) == 0:
+		return nil, fmt.Errorf("no %s server is running", ownName())
+	case len(pids) > 1 && !all:
+		list := strings.ReplaceAll(strings.Trim(fmt.Sprint(pids), "[]"), " ", ", ")
+		return nil, fmt.Errorf("%d servers are running, add =PID with one of %s", len(pids), list)
+	}
+	return pids, nil
+}
+
+func signalProcess(pid int, sig syscall.Signal) error {
 	switch err := syscall.Kill(pid, sig); {
 	case errors.Is(err, syscall.ESRCH):
 		return fmt.Errorf("--signal: there is no process %d", pid)
@@ -81,30 +104,23 @@ func resolvePID(target string) (int, error) {
 	return pid, nil
 }
 
-// onlyServer finds the one server that runs the same executable as this process.
-func onlyServer() (int, error) {
+// findServers returns the servers that run the same executable as this process, and whose IDs begin with prefix.
+func findServers(prefix string) ([]int, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
-		return 0, errors.New("this system does not list its processes, add =PID or =PIDFILE")
+		return nil, errors.New("this system does not list its processes, add =PID or =PIDFILE")
 	}
-	var found []string
+	var found []int
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
-		if err != nil || pid == os.Getpid() {
+		if err != nil || pid == os.Getpid() || !strings.HasPrefix(entry.Name(), prefix) {
 			continue
 		}
 		if name, err := executable(pid); err == nil && name == ownName() && isServer(pid) {
-			found = append(found, entry.Name())
+			found = append(found, pid)
 		}
 	}
-	switch len(found) {
-	case 0:
-		return 0, fmt.Errorf("no %s server is running", ownName())
-	case 1:
-		return strconv.Atoi(found[0])
-	default:
-		return 0, fmt.Errorf("%d servers are running, add =PID with one of %s", len(found), strings.Join(found, ", "))
-	}
+	return found, nil
 }
 
 // executable returns the file name of the program that a process runs.

@@ -6,12 +6,14 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"shoal/command/cmdline"
+	"shoal/command/usage"
 	"shoal/node"
 	"shoal/node/auth"
 	"shoal/node/config"
@@ -76,6 +78,7 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 	s.applyStreamFlags(set)
 	set.Visit(func(f *flag.Flag) { s.ForgetPosition(f.Name) })
 	s.applyFlags()
+	s.applyProgramName(os.Args[0])
 	at, _ := s.Position("allow_non_tls")
 	switch f := s.TLS; {
 	case !s.AllowPlain:
@@ -153,7 +156,7 @@ func (s *settings) flags() []cli.Flag {
 			Usage: "disable message headers", Value: o.NoHeaders, Destination: &o.NoHeaders},
 		&cli.StringFlag{Category: categoryServer, Name: "signal", Aliases: []string{"sl"},
 			Usage: "signal a running server: stop (kill), quit, term, ldm (lame duck mode), reload (configuration) or reopen " +
-				"(log file); PID may be a pid file, `CMD[=PID]`",
+				"(log file); PID may be a pid file, or * for all servers, `CMD[=PID]`",
 			Destination: &s.signal},
 	}, s.streamFlags(), clusterFlags(s), gossipFlags(s), []cli.Flag{
 		&cli.GenericFlag{Category: categoryLimits, Name: "max_connections",
@@ -279,5 +282,5 @@ func (s *settings) withSource(err error) error {
 	case found:
 		return fmt.Errorf("%s: %s: %s", at, option, text)
 	}
-	return fmt.Errorf("%s: %s", dashed(name), text)
+	return fmt.Errorf("%s: %s", usage.Dashed(name), text)
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"shoal/command/console"
+	"shoal/command/usage"
 	"shoal/membership"
 	"shoal/node"
 	"shoal/node/auth"
@@ -22,8 +24,8 @@ import (
 func parseSettings(t *testing.T, args string) *settings {
 	t.Helper()
 	s := newSettings()
-	app := &cli.App{Flags: cacheNames(s.flags()), Action: func(*cli.Context) error { return nil }, OnUsageError: usageError}
-	if err := app.Run(append([]string{"shoal"}, strings.Fields(args)...)); err != nil {
+	app := &cli.App{Flags: s.flags(), Action: func(*cli.Context) error { return nil }}
+	if err := usage.Run(app, nil, append([]string{"shoal"}, strings.Fields(args)...), console.Streams{}); err != nil {
 		t.Fatalf("%s: %v", args, err)
 	}
 	s.applyFlags()

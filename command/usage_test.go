@@ -4,7 +4,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -273,27 +272,6 @@ func TestVersion(t *testing.T) {
 		status, stdout, _ := runCommand("", flag)
 		if status != 0 || !strings.HasPrefix(stdout, "shoal version ") {
 			t.Errorf("%s: status %d, %q", flag, status, stdout)
-		}
-	}
-}
-
-func TestFlagsFirst(t *testing.T) {
-	app := newApp(nil, console.Streams{})
-	for _, tt := range []struct{ args, want string }{
-		{"shoal", "shoal"},
-		{"shoal -p 4222", "shoal -p 4222"},
-		{"shoal frob x -D", "shoal frob x -D"},
-		{"shoal sub a", "shoal sub -- a"},
-		{"shoal sub a --count 3", "shoal sub --count 3 -- a"},
-		{"shoal sub a --count=3 --raw", "shoal sub --count=3 --raw -- a"},
-		{"shoal sub --raw a -s x", "shoal sub --raw -s x -- a"},
-		{"shoal pub a -H k:v - --count 2", "shoal pub -H k:v --count 2 -- a -"},
-		{"shoal pub --count 2 -- a -b", "shoal pub --count 2 -- a -b"},
-		{"shoal pub a -- --count", "shoal pub -- a --count"},
-		{"shoal pub a --count", "shoal pub --count"},
-	} {
-		if got := flagsFirst(app, strings.Fields(tt.args)); !slices.Equal(got, strings.Fields(tt.want)) {
-			t.Errorf("%s became %v, want %s", tt.args, got, tt.want)
 		}
 	}
 }

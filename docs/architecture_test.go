@@ -125,3 +125,16 @@ func TestArchitectureNamesRealFiles(t *testing.T) {
 		}
 	}
 }
+
+// TestClientNeedsNoServer checks that the program for Windows imports no package that needs Unix.
+func TestClientNeedsNoServer(t *testing.T) {
+	packages := readPackages(t)
+	for todo := []string{"command/client", "command/usage"}; len(todo) > 0; todo = todo[1:] {
+		for dir := range packages[todo[0]].imports {
+			if slices.Contains([]string{"node", "node/config", "node/transport", "streams/disk", "logtext"}, dir) {
+				t.Fatalf("%s is built for Windows, so it cannot import %s", todo[0], dir)
+			}
+			todo = append(todo, dir)
+		}
+	}
+}

@@ -1,9 +1,6 @@
 package loadtest
 
-import (
-	"syscall"
-	"time"
-)
+import "time"
 
 // sample is a snapshot of the CPU and wait time counters.
 type sample struct {
@@ -27,15 +24,6 @@ func (r *run) sample() sample {
 		o.pubs = append(o.pubs, p.conn.meter.writes.at(now)+p.credit.waits.at(now)+p.slept.at(now))
 	}
 	return o
-}
-
-// cpuTime returns the time that this process has spent on all cores.
-func cpuTime() time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		return 0
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // busiest returns the highest utilization among clients, given their wait times in two samples.

@@ -60,6 +60,8 @@ func (a *client) socket() (string, error) {
 	}
 	ports := scanSockets(dir)
 	switch {
+	case len(ports) == 0 && hasService():
+		return serviceSocket, nil
 	case len(ports) == 0:
 		return "", fmt.Errorf("no server of this user runs here; --node names the socket of another one (looked in %s)", dir)
 	case len(ports) == 1:
@@ -68,6 +70,17 @@ func (a *client) socket() (string, error) {
 		return socketPath(dir, node.DefaultPort), nil
 	}
 	return "", fmt.Errorf("--node: several servers are running, choose one: %s", strings.Trim(fmt.Sprint(ports), "[]"))
+}
+
+// serviceSocket is the admin socket that the systemd unit names.
+const serviceSocket = "/run/shoal/admin.sock"
+
+// hasService reports whether this is an installed program and the service runs. A program that a developer has
+// built never controls the service by accident.
+func hasService() bool {
+	program, _ := os.Executable()
+	_, err := os.Stat(serviceSocket)
+	return err == nil && strings.HasPrefix(program, "/usr/")
 }
 
 // scanSockets returns the client ports of the servers that listen in dir, and removes stale sockets. The

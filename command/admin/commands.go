@@ -10,12 +10,14 @@ import (
 
 	"shoal/command/cmdline"
 	"shoal/command/console"
+	"shoal/node/config"
 )
 
 // Commands returns the admin commands, in the order of the help page.
 func Commands(std console.Streams) []*cli.Command {
 	return []*cli.Command{
 		inviteCommand(std),
+		healthCommand(std),
 		membersCommand(std),
 		drainCommand(std),
 		undrainCommand(std),
@@ -65,7 +67,7 @@ func joinCommand(std console.Streams) *cli.Command {
 				return err
 			}
 			var req joinRequest
-			if err := cmdline.JoinAddrs(&req.Addrs).Set(c.Args().First()); err != nil {
+			if err := cmdline.JoinAddrs(&req.Addrs, config.CheckJoin).Set(c.Args().First()); err != nil {
 				return err
 			}
 			if err := a.call(c.Context, http.MethodPost, "/join", req, nil); err != nil {

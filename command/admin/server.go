@@ -35,6 +35,8 @@ type Server struct {
 	ClusterOptions func() *node.ClusterOptions
 	// Clusterz describes the cluster as monitoring shows it.
 	Clusterz func() monitor.Clusterz
+	// Healthz checks the health as monitoring does.
+	Healthz func(monitor.HealthzOptions) monitor.Healthz
 	// Leave starts lame duck mode, or stops the server if now is set. It reports whether the request was
 	// accepted.
 	Leave func(now bool) bool
@@ -108,6 +110,7 @@ func (s *Server) handler() http.Handler {
 	}
 	serve("GET /members", func(ctx context.Context, _ *http.Request) (any, error) { return s.members(ctx), nil })
 	serve("GET /rtt", s.rtt)
+	serve("GET /health", s.health)
 	serve("POST /invite", s.invite) // POST, so that the request is logged
 	serve("POST /reload", func(ctx context.Context, _ *http.Request) (any, error) {
 		changes, err := s.Reload(ctx)

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
-
-	"shoal/node/config"
 )
 
 // AppendList parses the comma-separated items of text and appends them to list. If *given is false, it first
@@ -29,12 +27,15 @@ func AppendList[T any](text string, list *[]T, given *bool, parse func(string) (
 }
 
 // JoinAddrs returns a flag value that stores comma-separated cluster addresses in addrs. The flag is repeatable, and its
-// first use replaces the content of addrs.
-func JoinAddrs(addrs *[]string) cli.Generic { return joinValue{addrs, new(bool)} }
+// first use replaces the content of addrs. check validates one address.
+func JoinAddrs(addrs *[]string, check func(string) error) cli.Generic {
+	return joinValue{addrs, new(bool), check}
+}
 
 type joinValue struct {
 	addrs *[]string
 	given *bool
+	check func(string) error
 }
 
 func (v joinValue) Set(text string) error {
@@ -42,7 +43,7 @@ func (v joinValue) Set(text string) error {
 		// An unset variable in a script must not start a standalone server.
 		return errors.New("names no server, write host or host:6222")
 	}
-	return AppendList(text, v.addrs, v.given, func(one string) (string, error) { return one, config.CheckJoin(one) })
+	return AppendList(text, v.addrs, v.given, func(one string) (string, error) { return one, v.check(one) })
 }
 
 func (v joinValue) String() string {

@@ -5,12 +5,14 @@ import (
 	"math"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"shoal/node"
+	"shoal/node/config/errtext"
 )
 
 // block is a section in braces, or the whole file. Its methods consume keys one by one. Keys that remain at
@@ -117,7 +119,7 @@ func (b *block) done() {
 		}
 		key := strings.ToLower(e.key)
 		hint := misplacedHint(key)
-		if name := Nearest(key, b.names); name != "" && hint == "" {
+		if name := errtext.Nearest(key, b.names); name != "" && hint == "" {
 			hint = fmt.Sprintf(", did you mean %s?", name)
 		}
 		if isVariableName(e.key) {
@@ -245,7 +247,7 @@ func (b *block) listen(host *string, port *int, zero int, names ...string) {
 	h, p, err := net.SplitHostPort(text)
 	n, numberErr := strconv.ParseInt(p, 10, 32)
 	if err != nil || numberErr != nil {
-		b.fail(v.at, names[0], "%s is not a host and a port, write it like 127.0.0.1:4222 or [::1]:4222", RedactURL(text))
+		b.fail(v.at, names[0], "%s is not a host and a port, write it like 127.0.0.1:4222 or [::1]:4222", errtext.RedactURL(text))
 		return
 	}
 	if h != "" {
@@ -400,3 +402,6 @@ func isOff(v *value) bool {
 	}
 	return false
 }
+
+// isWord reports whether a string has the form of a configuration key.
+var isWord = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]*$`).MatchString

@@ -6,6 +6,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node"
+	"shoal/node/config/errtext"
 )
 
 // cluster reads the cluster block.
@@ -67,7 +68,7 @@ func (b *block) routes(o *node.ClusterOptions) {
 		case err != nil:
 			b.fail(b.settings.keys[b.path+"routes"], "routes", "%v", err)
 		case seen[u.String()]:
-			b.warnf(b.settings.keys[b.path+"routes"], "%sroutes: %s is listed twice", b.path, RedactURL(text))
+			b.warnf(b.settings.keys[b.path+"routes"], "%sroutes: %s is listed twice", b.path, errtext.RedactURL(text))
 		default:
 			seen[u.String()] = true
 			o.Routes = append(o.Routes, u)

@@ -11,6 +11,7 @@ import (
 	"shoal/node"
 	"shoal/node/auth"
 	"shoal/node/certs"
+	"shoal/node/config/errtext"
 )
 
 // Settings is the configuration of a server, from a file or from flags.
@@ -242,7 +243,7 @@ func (l *loader) checkAuth() {
 
 // nearestUser suggests a similar user name if err reports that name is unknown.
 func (l *loader) nearestUser(err error, name string) string {
-	near := Nearest(name, slices.Sorted(maps.Keys(l.users)))
+	near := errtext.Nearest(name, slices.Sorted(maps.Keys(l.users)))
 	if near == "" || !strings.HasSuffix(err.Error(), "there is no user "+strconv.Quote(name)) {
 		return ""
 	}

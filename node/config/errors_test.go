@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"shoal/node/config/errtext"
 )
 
 func TestErrors(t *testing.T) {
@@ -166,7 +168,7 @@ func TestErrorsAreReportedTogether(t *testing.T) {
 func TestNearest(t *testing.T) {
 	names := []string{"port", "host", "max_payload", "max_pending"}
 	for key, want := range map[string]string{"prot": "port", "max_paylod": "max_payload", "maxpayload": "max_payload", "xyz": "", "": "", "p": "", "prxx": ""} {
-		if got := Nearest(key, names); got != want {
+		if got := errtext.Nearest(key, names); got != want {
 			t.Errorf("%q is near %q, want %q", key, got, want)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/nats-io/nats-server/v2/conf"
+
+	"shoal/node/config/errtext"
 )
 
 // source is a configuration file. Its text is empty if the file was not found.
@@ -164,7 +166,7 @@ func (s sources) undefinedVariable(path, name string) string {
 	for _, k := range keysOf(s[path].text) {
 		names = append(names, k.name)
 	}
-	if near := Nearest(name, names); near != "" {
+	if near := errtext.Nearest(name, names); near != "" {
 		return "$" + name + missing + ", did you mean $" + near + "?"
 	}
 	return "$" + name + missing

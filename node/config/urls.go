@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"shoal/node"
+	"shoal/node/config/errtext"
 )
 
 // ClusterURL parses a URL of the form nats://user:password@host:port. Only the host or the port is required.
@@ -29,13 +30,13 @@ func ClusterURL(text string) (*url.URL, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s: is not a URL, write nats://host:%d, and in a user or password %%40 for @, %%2F for / "+
-			"and so on", RedactURL(text), node.DefaultClusterPort)
+			"and so on", errtext.RedactURL(text), node.DefaultClusterPort)
 	case u.Scheme != "nats" && u.Scheme != "tls" && u.Scheme != "nats-route":
-		return nil, fmt.Errorf("%s: %q is not a route scheme, write nats://", RedactURL(text), u.Scheme)
+		return nil, fmt.Errorf("%s: %q is not a route scheme, write nats://", errtext.RedactURL(text), u.Scheme)
 	case u.Host == "":
-		return nil, fmt.Errorf("%s: has neither host nor port, write nats://host:%d", RedactURL(text), node.DefaultClusterPort)
+		return nil, fmt.Errorf("%s: has neither host nor port, write nats://host:%d", errtext.RedactURL(text), node.DefaultClusterPort)
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return nil, fmt.Errorf("%s: has extra text after the port, write nats://host:%d", RedactURL(text), node.DefaultClusterPort)
+		return nil, fmt.Errorf("%s: has extra text after the port, write nats://host:%d", errtext.RedactURL(text), node.DefaultClusterPort)
 	}
 	return u, nil
 }
@@ -80,10 +81,10 @@ func RouteURL(text string) (*url.URL, error) {
 		return nil, err
 	}
 	if !hasHost(u) {
-		return nil, fmt.Errorf("%s: has no host, write nats://host:%d", RedactURL(text), node.DefaultClusterPort)
+		return nil, fmt.Errorf("%s: has no host, write nats://host:%d", errtext.RedactURL(text), node.DefaultClusterPort)
 	}
 	if _, err := portOfURL(u); err != nil || HasRandomPort(text) {
-		return nil, fmt.Errorf("%s: needs the port that the other server listens on, 1 to 65535", RedactURL(text))
+		return nil, fmt.Errorf("%s: needs the port that the other server listens on, 1 to 65535", errtext.RedactURL(text))
 	}
 	return u, nil
 }
@@ -95,7 +96,7 @@ func CheckJoin(text string) error {
 	}
 	if name, ok := strings.CutPrefix(text, "srv://"); ok {
 		if u, err := url.Parse(text); err != nil || name == "" || u.Host != name || u.User != nil || u.Port() != "" {
-			return fmt.Errorf("%s: is not the name of a SRV record, write srv://name", RedactURL(text))
+			return fmt.Errorf("%s: is not the name of a SRV record, write srv://name", errtext.RedactURL(text))
 		}
 		return nil
 	}
@@ -108,26 +109,12 @@ func CheckJoin(text string) error {
 	case err != nil:
 		return err
 	case u.User != nil:
-		return fmt.Errorf("%s: takes no user and password, the cluster's credentials are used", RedactURL(text))
+		return fmt.Errorf("%s: takes no user and password, the cluster's credentials are used", errtext.RedactURL(text))
 	case !hasHost(u):
-		return fmt.Errorf("%s: has no host, write host or host:%d", RedactURL(text), node.DefaultClusterPort)
+		return fmt.Errorf("%s: has no host, write host or host:%d", errtext.RedactURL(text), node.DefaultClusterPort)
 	}
 	if _, err := portOfURL(u); err != nil || HasRandomPort(full) || strings.HasSuffix(u.Host, ":") {
-		return fmt.Errorf("%s: needs the port that the other server listens on, 1 to 65535", RedactURL(text))
+		return fmt.Errorf("%s: needs the port that the other server listens on, 1 to 65535", errtext.RedactURL(text))
 	}
 	return nil
-}
-
-// RedactURL quotes an unparsed URL for an error message, with user and password masked.
-func RedactURL(text string) string {
-	scheme, rest, ok := strings.Cut(text, "://")
-	if !ok {
-		scheme, rest = "", text
-	} else {
-		scheme += "://"
-	}
-	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
-		rest = "xxxxx" + rest[at:]
-	}
-	return strconv.Quote(scheme + rest)
 }

@@ -114,12 +114,15 @@ func (d *Dir) SyncDir() error { return d.dir.Sync() }
 
 // Free implements FS. It leaves out the blocks that are reserved for root.
 func (d *Dir) Free() (int64, error) {
-	var s syscall.Statfs_t
-	err := control(d.dir, "statfs", func(fd int) error { return syscall.Fstatfs(fd, &s) })
-	if err == nil && s.Blocks == 0 { // The file system has no fixed size, like ramfs.
+	var total, free int64
+	err := control(d.dir, "statfs", func(fd int) (err error) {
+		total, free, err = space(fd)
+		return err
+	})
+	if err == nil && total == 0 { // The file system has no fixed size, like ramfs.
 		return 1 << 50, nil
 	}
-	return int64(s.Bavail) * int64(s.Bsize), err
+	return free, err
 }
 
 // Path implements FS.

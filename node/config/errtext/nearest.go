@@ -1,9 +1,4 @@
-package config
-
-import "regexp"
-
-// isWord reports whether a string has the form of a configuration key.
-var isWord = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]*$`).MatchString
+package errtext
 
 // Nearest returns the name that key is most likely a misspelling of, or "" if none is close.
 func Nearest(key string, names []string) string {

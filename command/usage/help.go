@@ -1,4 +1,4 @@
-package command
+package usage
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ import (
 
 	"shoal/command/cmdline"
 	"shoal/command/console"
-	"shoal/node/config"
+	"shoal/node/config/errtext"
 )
 
 // The help pages are laid out here, because the templates of package cli know neither the terminal width nor the order of
@@ -23,8 +23,9 @@ const helpColumn = 31
 // allHelp is the argument of help or --help that lists all server flags.
 const allHelp = "all"
 
-// commonFlags are the server flags that the short help lists.
-var commonFlags = []string{"config", "addr", "port", "jetstream", "user", "pass", "tlscert", "tlskey", "join", "cluster_pass_file", "log", "debug", "http_port"}
+// notation explains how the help pages and the manual write flags.
+const notation = "Defaults are in parentheses. Flags work with one dash or two. A SIZE is in bytes or has a unit, as in 64MB; " +
+	"a TIME is like 500ms, 10s or 2m."
 
 // helpCommand is `shoal help`.
 func helpCommand(std console.Streams) *cli.Command {
@@ -32,7 +33,12 @@ func helpCommand(std console.Streams) *cli.Command {
 		Name:      "help",
 		Usage:     "show help for a command, or all server flags",
 		ArgsUsage: "[COMMAND|" + allHelp + "]",
+		Flags:     []cli.Flag{&cli.BoolFlag{Name: "man", Usage: "print the manual page, which has all commands and flags, for man -l -"}},
 		Action: func(c *cli.Context) error {
+			if c.Bool("man") {
+				_, err := io.WriteString(std.Out, manual(c.App))
+				return err
+			}
 			if command := c.App.Command(c.Args().First()); c.NArg() == 2 && command != nil && len(command.Subcommands) > 0 {
 				action := command.Command(c.Args().Get(1))
 				if action == nil {
@@ -48,10 +54,10 @@ func helpCommand(std console.Streams) *cli.Command {
 			if name := c.Args().First(); name != "" && name != allHelp {
 				command := c.App.Command(name)
 				switch {
-				case command == nil && config.Nearest(name, []string{allHelp}) != "":
+				case command == nil && errtext.Nearest(name, []string{allHelp}) != "":
 					return fmt.Errorf("%s: unknown command, did you mean shoal help %s?", name, allHelp)
 				case command == nil:
-					return unknownCommand(c.App, name)
+					return UnknownCommand(c.App, name)
 				}
 				text = command.CustomHelpTemplate
 			}
@@ -86,16 +92,15 @@ func versionCommand() *cli.Command {
 }
 
 // serverHelp returns the text of `shoal --help`, with all flags or only the common ones.
-func serverHelp(app *cli.App, all bool) string {
+func serverHelp(app *cli.App, commonFlags []string, all bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "shoal %s, %s\n", app.Version, app.Usage)
 	b.WriteString("\nUsage:\n")
-	for _, line := range [][2]string{
-		{"shoal [FLAGS]", "run a server"},
-		{"shoal COMMAND [FLAGS] ARGUMENTS", "talk to a running server"},
-	} {
-		entry(&b, line[0], line[1])
+	hasServer := len(app.Flags) > 0
+	if hasServer {
+		entry(&b, "shoal [FLAGS]", "run a server")
 	}
+	entry(&b, "shoal COMMAND [FLAGS] ARGUMENTS", "talk to a running server")
 	b.WriteString("\nCommands (shoal help COMMAND shows details):\n")
 	for _, c := range app.Commands {
 		entry(&b, strings.TrimSpace(c.Name+" "+c.ArgsUsage), c.Usage)
@@ -105,17 +110,16 @@ func serverHelp(app *cli.App, all bool) string {
 		b.WriteString("\nOther:\n")
 		entry(&b, "-h, --help", "show commands and common flags; --help "+allHelp+" shows this page")
 		entry(&b, "-v, --version", "show the version")
-	} else {
+	} else if hasServer {
 		b.WriteString("\nCommon server flags (shoal help " + allHelp + " lists every flag):\n")
-		for _, flag := range app.Flags {
+		for _, flag := range visibleFlags(app.Flags) {
 			if slices.Contains(commonFlags, flag.Names()[0]) {
 				flagEntry(&b, flag)
 			}
 		}
 	}
 	b.WriteString("\n")
-	console.Paragraph(&b, "", 0, "Defaults are in parentheses. Flags work with one dash or two. A SIZE is in bytes or "+
-		"has a unit, as in 64MB; a TIME is like 500ms, 10s or 2m.")
+	console.Paragraph(&b, "", 0, notation)
 	return b.String()
 }
 
@@ -147,27 +151,35 @@ func commandHelp(c *cli.Command, fullName string) string {
 // helpFlags writes the flags under the headings of their categories.
 func helpFlags(b *strings.Builder, flags []cli.Flag) {
 	category := ""
-	for _, flag := range flags {
-		f, ok := flag.(documentedFlag)
-		if !ok || !f.IsVisible() {
-			continue
-		}
+	for _, f := range visibleFlags(flags) {
 		if next := cmp.Or(f.GetCategory(), "Flags"); next != category {
 			category = next
 			fmt.Fprintf(b, "\n%s:\n", category)
 		}
-		flagEntry(b, flag)
+		flagEntry(b, f)
 	}
 }
 
 // flagEntry writes the help entry of a flag.
-func flagEntry(b *strings.Builder, flag cli.Flag) {
-	f, ok := flag.(cli.DocGenerationFlag)
-	if !ok {
-		return
+func flagEntry(b *strings.Builder, f documentedFlag) {
+	name, text := describeFlag(f)
+	entry(b, name, text)
+}
+
+// visibleFlags returns the flags that the help describes one by one.
+func visibleFlags(flags []cli.Flag) (visible []documentedFlag) {
+	for _, flag := range flags {
+		if f, ok := flag.(documentedFlag); ok && f.IsVisible() && flag != cli.HelpFlag && flag != cli.VersionFlag {
+			visible = append(visible, f)
+		}
 	}
+	return visible
+}
+
+// describeFlag returns the names of a flag with its placeholder, and its usage with its default and variables.
+func describeFlag(f documentedFlag) (name, usage string) {
 	usage, placeholder := splitUsage(f.GetUsage())
-	name := flagNames(f.Names())
+	name = flagNames(f.Names())
 	if f.TakesValue() {
 		name += " " + placeholder
 	}
@@ -177,7 +189,7 @@ func flagEntry(b *strings.Builder, flag cli.Flag) {
 	if env := f.GetEnvVars(); len(env) > 0 {
 		usage += " [$" + strings.Join(env, ", $") + "]"
 	}
-	entry(b, name, usage)
+	return name, usage
 }
 
 // splitUsage extracts the backquoted placeholder for the flag's value from usage. A placeholder that ends the
@@ -198,10 +210,10 @@ func splitUsage(usage string) (text, placeholder string) {
 func flagNames(names []string) string {
 	names = slices.Clone(names)
 	slices.SortStableFunc(names, func(a, b string) int {
-		return strings.Count(dashed(a), "-") - strings.Count(dashed(b), "-")
+		return strings.Count(Dashed(a), "-") - strings.Count(Dashed(b), "-")
 	})
 	for i, name := range names {
-		names[i] = dashed(name)
+		names[i] = Dashed(name)
 	}
 	return strings.Join(names, ", ")
 }

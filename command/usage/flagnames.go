@@ -1,4 +1,4 @@
-package command
+package usage
 
 import "github.com/urfave/cli/v2"
 

@@ -1,4 +1,4 @@
-package command
+package usage
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"shoal/node/config"
+	"shoal/node/config/errtext"
 )
 
 // Patterns for the errors of packages flag and cli, which have no error types.
@@ -34,14 +34,14 @@ func usageError(c *cli.Context, err error, isCommand bool) error {
 		case m[1] == allHelp:
 			hint = "did you mean shoal help " + allHelp + "?"
 		case name != "":
-			hint = "did you mean " + dashed(name) + "?"
+			hint = "did you mean " + Dashed(name) + "?"
 		case isCommand:
 			hint += "; write -- before an argument that begins with a dash"
 		}
-		return errors.New(dashed(m[1]) + ": unknown flag, " + hint)
+		return errors.New(Dashed(m[1]) + ": unknown flag, " + hint)
 	}
 	if m := missingValue.FindStringSubmatch(text); m != nil {
-		return errors.New(dashed(m[1]) + ": needs a value")
+		return errors.New(Dashed(m[1]) + ": needs a value")
 	}
 	if m := wrongValue.FindStringSubmatch(text); m != nil {
 		value, name, reason := m[2], m[3], m[4]
@@ -53,13 +53,13 @@ func usageError(c *cli.Context, err error, isCommand bool) error {
 		case strings.HasPrefix(reason, "parse error"):
 			reason = value + " is not a valid value"
 		}
-		return errors.New(dashed(name) + ": " + reason)
+		return errors.New(Dashed(name) + ": " + reason)
 	}
 	if m := badSyntax.FindStringSubmatch(text); m != nil {
 		return errors.New(m[1] + ": is not a flag, see " + c.Command.HelpName + " --help")
 	}
 	if m := twoForms.FindStringSubmatch(text); m != nil {
-		return errors.New(dashed(m[1]) + ": is given twice, also as " + dashed(m[2]))
+		return errors.New(Dashed(m[1]) + ": is given twice, also as " + Dashed(m[2]))
 	}
 	return err
 }
@@ -85,16 +85,16 @@ func nearestFlag(flags []cli.Flag, typed string) string {
 			names = append(names, other)
 		}
 	}
-	near := config.Nearest(typed, names)
+	near := errtext.Nearest(typed, names)
 	return cmp.Or(flagSynonyms[near], near)
 }
 
-// unknownCommand returns the error for an unknown command, with a suggestion.
-func unknownCommand(app *cli.App, typed string) error {
+// UnknownCommand returns the error for an unknown command, with a suggestion.
+func UnknownCommand(app *cli.App, typed string) error {
 	hint := "see shoal --help"
 	switch {
 	case strings.Contains(typed, "@"):
-		typed = config.RedactURL(typed) // may be a stray URL of --routes, with a password
+		typed = errtext.RedactURL(typed) // may be a stray URL of --routes, with a password
 	case slices.Contains([]string{"server", "serve", "start", "run"}, typed):
 		hint = "shoal alone starts a server, as in shoal -p 4222"
 	case typed == "stop":
@@ -113,7 +113,7 @@ func unknownAction(command *cli.Command, typed string) error {
 		return fmt.Errorf("%s: unknown action, did you mean %s?", typed, name)
 	}
 	if strings.Contains(typed, "@") {
-		typed = config.RedactURL(typed)
+		typed = errtext.RedactURL(typed)
 	}
 	return fmt.Errorf("%s: unknown action, see shoal help %s", typed, command.Name)
 }
@@ -128,79 +128,13 @@ func nearestCommand(commands []*cli.Command, typed string) string {
 		}
 		names = append(names, c.Name)
 	}
-	return config.Nearest(typed, names)
+	return errtext.Nearest(typed, names)
 }
 
-// dashed returns a flag name with one dash if it is short, and with two otherwise.
-func dashed(name string) string {
+// Dashed returns a flag name with one dash if it is short, and with two otherwise.
+func Dashed(name string) string {
 	if len(name) == 1 || slices.Contains([]string{"sl", "ms", "js", "sd"}, name) || name == strings.ToUpper(name) {
 		return "-" + name
 	}
 	return "--" + name
-}
-
-// flagsFirst moves the flags of a command in front of its arguments, so that both orders work:
-// `shoal sub --count 1 orders` and `shoal sub orders --count 1`. What follows "--" is not a flag.
-func flagsFirst(app *cli.App, args []string) []string {
-	if len(args) < 3 {
-		return args
-	}
-	command := app.Command(args[1])
-	if command == nil {
-		return args
-	}
-	var flags, others []string
-	names, rest := args[:2:2], args[2:]
-	if len(command.Subcommands) > 0 {
-		if isHelpFlag(args[2]) {
-			return names // package cli would use its own template
-		}
-		if command = command.Command(args[2]); command == nil {
-			return args[:3]
-		}
-		names, rest = args[:3:3], args[3:]
-	}
-	for len(rest) > 0 {
-		arg := rest[0]
-		rest = rest[1:]
-		switch {
-		case arg == "--":
-			others = append(others, rest...)
-			rest = nil
-		case isHelpFlag(arg):
-			return append([]string{names[0], "help"}, names[1:]...) // package cli would take an argument for a topic
-		case len(arg) < 2 || arg[0] != '-':
-			others = append(others, arg)
-		default:
-			flags = append(flags, arg)
-			if !takesValue(command, arg) {
-				break
-			}
-			if len(rest) == 0 {
-				// The flag lacks its value. Append nothing, because it would be parsed as the value.
-				return append(names, flags...)
-			}
-			flags = append(flags, rest[0])
-			rest = rest[1:]
-		}
-	}
-	ordered := append(names, flags...)
-	ordered = append(ordered, "--")
-	return append(ordered, others...)
-}
-
-func isHelpFlag(arg string) bool { return arg == "-h" || arg == "-help" || arg == "--help" }
-
-// takesValue reports whether the argument after arg, a flag of command, is the flag's value.
-func takesValue(command *cli.Command, arg string) bool {
-	name := strings.TrimPrefix(strings.TrimPrefix(arg, "-"), "-")
-	for _, flag := range command.Flags {
-		for _, known := range flag.Names() {
-			if known == name {
-				_, isBool := flag.(*cli.BoolFlag)
-				return !isBool
-			}
-		}
-	}
-	return false
 }
