@@ -71,6 +71,8 @@ func (s *settings) readClusterPassword(fresh string, log *slog.Logger) (err erro
 		switch {
 		case mayBePassword(file):
 			return errors.New("takes the name of a file, but this file does not exist; to create it, write ./ before the name")
+		case s.succeeds:
+			return fmt.Errorf("%s does not exist, and an upgrade does not create a new password", file)
 		case s.test:
 			c.Password = fresh
 			return nil

@@ -12,6 +12,7 @@ import (
 	"shoal/command/client"
 	"shoal/command/console"
 	"shoal/command/secrets"
+	"shoal/command/upgrade"
 	"shoal/command/usage"
 	"shoal/node"
 	"shoal/node/config"
@@ -28,6 +29,9 @@ func Main() int {
 // both terminals and service logs. A configuration file can yield several errors.
 func run(args []string, std console.Streams) int {
 	if err := execute(args, std); err != nil {
+		if status, ok := errors.AsType[upgrade.ExitStatus](err); ok {
+			return int(status)
+		}
 		if config.HasInvitation(err.Error()) {
 			err = config.ErrInvitation // keep the token out of the logs of scripts
 		}
@@ -43,7 +47,15 @@ func run(args []string, std console.Streams) int {
 	return 0
 }
 
+// execute runs the command line. A process that an upgrade has started runs the command line of the old process.
 func execute(args []string, std console.Streams) error {
+	from, err := upgrade.Inherit(args)
+	if err != nil {
+		return err
+	}
+	if from != nil {
+		args = append(args[:1:1], from.Args...)
+	}
 	if isNATSServer(args[0]) {
 		var version bool
 		if args, version = fromNATSServer(args); version {
@@ -51,13 +63,17 @@ func execute(args []string, std console.Streams) error {
 			return err
 		}
 	}
-	return usage.Run(newApp(args, std), commonFlags, args, std)
+	if err = usage.Run(newApp(args, std, from), commonFlags, args, std); err != nil && from.Pending() {
+		from.Refuse(err)
+		return upgrade.ExitStatus(1) // the old process reports the error
+	}
+	return err
 }
 
 // commonFlags are the server flags that the short help lists.
 var commonFlags = []string{"config", "addr", "port", "jetstream", "user", "pass", "tlscert", "tlskey", "join", "cluster_pass_file", "log", "debug", "http_port"}
 
-func newApp(args []string, std console.Streams) *cli.App {
+func newApp(args []string, std console.Streams, from *upgrade.Predecessor) *cli.App {
 	settings := newSettings()
 	return &cli.App{
 		Version: node.Version,
@@ -92,7 +108,7 @@ func newApp(args []string, std console.Streams) *cli.App {
 					return fmt.Errorf("--%s: is empty, leave it out to run without authentication", secret)
 				}
 			}
-			return start(c.Context, settings, args[1:], std)
+			return start(c.Context, settings, args[1:], std, from)
 		},
 	}
 }

@@ -12,10 +12,12 @@ import (
 
 	"shoal/command/admin"
 	"shoal/command/systemd"
+	"shoal/command/upgrade"
 	"shoal/node"
+	"shoal/node/system"
 )
 
-// daemon is a running server. Its main loop handles signals, reloads and leave requests.
+// daemon is a running server. Its main loop handles signals, reloads, upgrades and leave requests.
 type daemon struct {
 	*serverState
 	signals       <-chan os.Signal
@@ -28,6 +30,14 @@ type daemon struct {
 	notifier      *systemd.Notifier
 	leaving       sync.WaitGroup // the lame duck goroutine
 	logFails      bool           // result of the last checkLog
+	system        *system.Service
+
+	process  *upgrade.Process
+	secrets  upgrade.Secrets
+	upgrades chan upgradeJob
+	replaced chan struct{} // closed when another process has taken over
+
+	stopSampling, stopWatchdog func()
 }
 
 // start starts the node, which runs until ctx ends. A clustered node first waits for its peers. If a signal
@@ -52,7 +62,8 @@ func (d *daemon) start(ctx context.Context, stop context.CancelFunc) (stopped bo
 	}
 }
 
-// loop handles events until a signal or a command stops the server, or the node stops by itself.
+// loop handles events until a signal or a command stops the server, the node stops by itself, or another
+// process takes over.
 func (d *daemon) loop() {
 	tick, memoryTick := time.NewTicker(logCheckInterval), time.NewTicker(memoryCheckInterval)
 	defer tick.Stop()
@@ -70,6 +81,13 @@ func (d *daemon) loop() {
 				return
 			}
 			d.leave()
+		case job := <-d.upgrades:
+			if !d.runUpgrade(job) {
+				return
+			}
+		case <-d.process.Abandoned():
+			d.log.Warn("The first process of this server was killed, so the server stops")
+			return
 		case done := <-d.reloads:
 			d.notifier.Reload(func() { done <- d.reload() })
 		case sig := <-d.signals:
@@ -80,30 +98,35 @@ func (d *daemon) loop() {
 	}
 }
 
-// announce publishes the admin socket and writes the pid and ports files.
-func (d *daemon) announce() error {
-	if d.endpoints.admin != nil {
-		server := &admin.Server{
-			Node:           d.node,
-			Log:            d.log.Logger,
-			ClusterOptions: func() *node.ClusterOptions { return &d.settings().Node.Cluster },
-			Clusterz:       d.Clusterz,
-			Healthz:        d.monitor.Healthz,
-			Leave:          d.requestLeave,
-			Reload:         d.requestReload,
-			GossipKeys:     d.gossipKeys,
-		}
-		if err := d.endpoints.admin.Publish(portOf(d.node.Addr()), server); err != nil {
-			return err
-		}
+// publishAdmin starts serving the admin socket.
+func (d *daemon) publishAdmin() error {
+	if d.endpoints.admin == nil {
+		return nil
 	}
+	server := &admin.Server{
+		Node:           d.node,
+		Log:            d.log.Logger,
+		ClusterOptions: func() *node.ClusterOptions { return &d.settings().Node.Cluster },
+		Clusterz:       d.Clusterz,
+		Healthz:        d.monitor.Healthz,
+		Leave:          d.requestLeave,
+		Reload:         d.requestReload,
+		GossipKeys:     d.gossipKeys,
+		Upgrader:       d,
+		Yield:          d.yield,
+	}
+	return d.endpoints.admin.Publish(portOf(d.node.Addr()), server)
+}
+
+// announce writes the pid and ports files.
+func (d *daemon) announce() error {
 	return d.endpoints.announce(&endpoints{}, d.serverState, d.log.Logger)
 }
 
 // requestLeave asks the main loop to enter lame duck mode, or to stop if now is set. It reports whether the
 // request was accepted.
 func (d *daemon) requestLeave(now bool) bool {
-	if !now && !d.phase.CompareAndSwap(phaseServing, phaseLeaving) {
+	if d.isReplaced() || !now && !d.phase.CompareAndSwap(phaseServing, phaseLeaving) {
 		return false
 	}
 	select {

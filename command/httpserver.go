@@ -11,8 +11,10 @@ import (
 	"net/netip"
 	"net/url"
 	"strconv"
+	"sync"
 	"time"
 
+	"shoal/command/upgrade"
 	"shoal/node"
 )
 
@@ -27,7 +29,9 @@ type httpServer struct {
 	writeTimeout time.Duration
 	server       *http.Server
 	logger       *slog.Logger
-	done         chan struct{} // closed when the serving goroutine has ended
+	accepting    sync.WaitGroup
+	conns        upgrade.HTTPConns
+	interrupt    context.CancelFunc // ends the contexts of all requests
 }
 
 const (
@@ -46,10 +50,7 @@ func listenHTTP(flag, host string, port int, tlsConfig func() *tls.Config) (*htt
 	if port == node.RandomPort {
 		wanted = 0
 	}
-	h := &httpServer{scheme: "http", host: host, tlsConfig: tlsConfig}
-	if tlsConfig != nil {
-		h.scheme = "https"
-	}
+	h := newHTTPServer(host, tlsConfig)
 	if err := h.listen(wanted); err != nil {
 		return nil, listenError(err, "--addr", flag, host, port)
 	}
@@ -57,16 +58,16 @@ func listenHTTP(flag, host string, port int, tlsConfig func() *tls.Config) (*htt
 	return h, nil
 }
 
-func (h *httpServer) listen(port int) error {
-	listener, err := net.Listen("tcp", net.JoinHostPort(h.host, strconv.Itoa(port)))
-	if err != nil {
-		return err
+func newHTTPServer(host string, tlsConfig func() *tls.Config) *httpServer {
+	if tlsConfig != nil {
+		return &httpServer{scheme: "https", host: host, tlsConfig: tlsConfig}
 	}
-	if h.tlsConfig != nil {
-		listener = withTLS(listener, h.tlsConfig)
-	}
-	h.listener = listener
-	return nil
+	return &httpServer{scheme: "http", host: host}
+}
+
+func (h *httpServer) listen(port int) (err error) {
+	h.listener, err = net.Listen("tcp", net.JoinHostPort(h.host, strconv.Itoa(port)))
+	return err
 }
 
 func (h *httpServer) port() int { return portOf(h.addr) }
@@ -88,6 +89,8 @@ func (h *httpServer) urls() []string { return listenerURLs(h.scheme, h.host, h.p
 
 // serve serves handler on at most maxConns connections until close is called.
 func (h *httpServer) serve(handler http.Handler, maxConns int, logger *slog.Logger) {
+	limiter := newConnLimiter(maxConns)
+	ctx, interrupt := context.WithCancel(context.Background())
 	h.server = &http.Server{
 		Handler:           handler,
 		ReadHeaderTimeout: httpReadTimeout,
@@ -95,21 +98,31 @@ func (h *httpServer) serve(handler http.Handler, maxConns int, logger *slog.Logg
 		WriteTimeout:      h.writeTimeout,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ConnState:         newConnLimiter(maxConns).track,
-		ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+		ConnState: func(nc net.Conn, state http.ConnState) {
+			h.conns.Track(nc, state)
+			limiter.track(nc, state)
+		},
+		ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 	}
-	h.logger = logger
+	h.logger, h.interrupt = logger, interrupt
+	if h.listener == nil {
+		h.resume()
+		return
+	}
 	h.accept()
 }
 
 func (h *httpServer) accept() {
-	h.done = make(chan struct{})
-	go func(listener net.Listener) {
-		defer close(h.done)
+	listener := h.listener
+	if h.tlsConfig != nil {
+		listener = withTLS(listener, h.tlsConfig)
+	}
+	h.accepting.Go(func() {
 		if err := h.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			h.logger.Error("HTTP listener failed", "addr", h.addr.String(), "err", err)
 		}
-	}(h.listener)
+	})
 }
 
 // pause releases the port but keeps existing connections open.
@@ -119,7 +132,7 @@ func (h *httpServer) pause() {
 	}
 	h.listener.Close()
 	h.listener = nil
-	<-h.done
+	h.accepting.Wait()
 }
 
 // resume listens again after a pause.
@@ -134,10 +147,18 @@ func (h *httpServer) resume() {
 	h.accept()
 }
 
+// finish answers the remaining requests of a paused server and closes it.
+func (h *httpServer) finish(ctx context.Context) {
+	h.conns.Wait(ctx, 2*time.Second)
+	h.interrupt() // a stream of events never ends by itself
+	h.conns.Wait(ctx, monitorWriteTimeout)
+	h.server.Close()
+}
+
 // close closes the listener and all connections.
 func (h *httpServer) close() {
 	if h.server == nil {
-		h.listener.Close()
+		h.pause()
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), httpShutdownTimeout)
@@ -145,7 +166,7 @@ func (h *httpServer) close() {
 	if h.server.Shutdown(ctx) != nil {
 		h.server.Close()
 	}
-	<-h.done
+	h.accepting.Wait()
 }
 
 // httpShutdownTimeout limits the wait for responses in progress when a listener closes.

@@ -160,6 +160,23 @@ func (l *serverLog) reopen() {
 	l.Info("Reopened the log file")
 }
 
+// share leaves the log file to another process of the server, but still appends to it.
+func (l *serverLog) share() {
+	if l.file != nil {
+		l.file.Share()
+	}
+}
+
+// own reverses share.
+func (l *serverLog) own() {
+	if l.file == nil {
+		return
+	}
+	if err := l.file.Reopen(); err != nil {
+		fmt.Fprintf(l.stderr, "shoal: cannot reopen the log file: %v\n", err)
+	}
+}
+
 // logCheckInterval is the time between checks that the log file is writable.
 const logCheckInterval = time.Second
 

@@ -33,7 +33,8 @@ func openPIDFile(path string) (*pidFile, error) {
 func (p *pidFile) write() error {
 	pid := strconv.Itoa(os.Getpid())
 	info, err := p.file.Stat()
-	if err == nil && info.Mode().IsRegular() { // /dev/null is allowed but cannot be truncated
+	// The file is emptied only if necessary, because scripts may read it during an upgrade.
+	if err == nil && info.Size() > int64(len(pid)) {
 		err = p.file.Truncate(0)
 	}
 	if err == nil {

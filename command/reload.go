@@ -29,6 +29,8 @@ func (d *daemon) requestReload(ctx context.Context) ([]config.Change, error) {
 	case d.reloads <- done:
 		got := <-done
 		return got.changes, got.err
+	case <-d.replaced:
+		return nil, errReplaced
 	case <-d.node.Done():
 		return nil, errors.New("the server is shutting down")
 	case <-ctx.Done():
@@ -49,6 +51,11 @@ func (d *daemon) reload() reloadResult {
 		}
 		return reloadResult{err: err}
 	}
+	d.logReload(changes)
+	return reloadResult{changes: changes}
+}
+
+func (d *daemon) logReload(changes []config.Change) {
 	for _, c := range changes {
 		d.log.Info("Reloaded: " + console.OneLine(c.String()))
 	}
@@ -57,7 +64,6 @@ func (d *daemon) reload() reloadResult {
 		text += " (" + digest + ")"
 	}
 	d.log.Info(text)
-	return reloadResult{changes: changes}
 }
 
 // tryReload performs a reload. Steps that can fail come before steps with visible effects.
@@ -74,12 +80,9 @@ func (d *daemon) tryReload() (changes []config.Change, err error) {
 		return nil, err
 	}
 	if next.AdminSocket != old.AdminSocket {
-		return nil, next.withSource(errors.New("admin_socket: it cannot change while the server runs, restart it"))
+		return nil, next.withSource(errors.New("admin_socket: it cannot change in a reload, use shoal upgrade or restart the server"))
 	}
-	next.Node.Logger, next.Node.Leave, next.Node.Cluster.KeepGossipKeys = d.log.Logger, d.requestLeave, d.saveKeys
-	if keys := d.savedKeys.Load(); keys != nil && next.GossipKeyFile == "" && len(next.Node.Cluster.GossipKeys) > 0 {
-		next.Node.Cluster.GossipKeys = *keys // the environment still holds the initial keys
-	}
+	d.attach(next)
 	x, err := d.endpoints.next(old, next, d.node)
 	if err != nil {
 		return nil, err
@@ -115,6 +118,14 @@ func (d *daemon) tryReload() (changes []config.Change, err error) {
 
 	changes = config.Diff(old.Settings, next.Settings)
 	return append(changes, changedCertificates(old, next)...), nil
+}
+
+// attach adds the daemon's logger, callbacks and gossip keys to prepared settings.
+func (d *daemon) attach(s *settings) {
+	s.Node.Logger, s.Node.Leave, s.Node.Cluster.KeepGossipKeys = d.log.Logger, d.requestLeave, d.saveKeys
+	if keys := d.savedKeys.Load(); keys != nil && s.GossipKeyFile == "" && len(s.Node.Cluster.GossipKeys) > 0 {
+		s.Node.Cluster.GossipKeys = *keys // the environment still holds the initial keys
+	}
 }
 
 // gossipKeys returns the current gossip keys, including changes made through the cluster.

@@ -116,7 +116,7 @@ func TestReload(t *testing.T) {
 		"debug: true\nmax_payload: 100MB":            path + ":2:1: max_payload: 104857600 exceeds max_pending",
 		"logfile: \"/nowhere/log\"":                  path + ":1:1: log: cannot write /nowhere/log",
 		"http: 127.0.0.1:" + s.port():                path + ":1:1: http_port: " + s.port() + " is in use",
-		"admin_socket: \"/tmp/x\"":                   path + ":1:1: admin_socket: it cannot change while the server runs",
+		"admin_socket: \"/tmp/x\"":                   path + ":1:1: admin_socket: it cannot change in a reload",
 		"authorization { password: 53735373537353 }": "authorization.password: must be a quoted string",
 	} {
 		rewrite(t, path, text)

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"shoal/command/console"
+	"shoal/command/upgrade"
 )
 
 // signalCommands maps the commands of --signal to signals.
@@ -98,7 +99,7 @@ func resolvePID(target string) (int, error) {
 		return 0, fmt.Errorf("%s does not contain a process ID", target)
 	}
 	// A killed server leaves its pid file behind, and another program may have reused the ID.
-	if name, err := executable(pid); err == nil && name != ownName() {
+	if name, err := executable(pid); err == nil && !isOwnProgram(pid, name) {
 		return 0, fmt.Errorf("%s names process %d, which is %s; remove the file if it is stale", target, pid, name)
 	}
 	return pid, nil
@@ -116,7 +117,7 @@ func findServers(prefix string) ([]int, error) {
 		if err != nil || pid == os.Getpid() || !strings.HasPrefix(entry.Name(), prefix) {
 			continue
 		}
-		if name, err := executable(pid); err == nil && name == ownName() && isServer(pid) {
+		if name, err := executable(pid); err == nil && isOwnProgram(pid, name) && isServer(pid) {
 			found = append(found, pid)
 		}
 	}
@@ -140,14 +141,27 @@ func ownName() string {
 	return filepath.Base(os.Args[0])
 }
 
+// isOwnProgram reports whether a process, whose program is called name, runs this program or was upgraded from it.
+func isOwnProgram(pid int, name string) bool {
+	return name == ownName() || upgrade.FirstProgram(argsOf(pid)) == ownName()
+}
+
+// argsOf returns the command line of a process, or nil.
+func argsOf(pid int) []string {
+	cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	if err != nil {
+		return nil
+	}
+	return strings.Split(strings.TrimSuffix(string(cmdline), "\x00"), "\x00")
+}
+
 // isServer reports whether a shoal process is a server rather than another command. A server has no arguments
 // or starts with a flag.
 func isServer(pid int) bool {
-	cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	if err != nil {
+	args := argsOf(pid)
+	if args == nil || upgrade.IsHelper(pid) {
 		return false
 	}
-	args := strings.Split(strings.TrimSuffix(string(cmdline), "\x00"), "\x00")
 	if len(args) == 1 {
 		return true
 	}

@@ -14,6 +14,7 @@ import (
 
 	"shoal/command/console"
 	"shoal/command/systemd"
+	"shoal/command/upgrade"
 	"shoal/node"
 	"shoal/node/certs"
 	"shoal/node/config"
@@ -28,11 +29,14 @@ const shutdownTimeout = 3 * time.Second
 // shutdownTimeoutWarning is logged when shutdownTimeout expires.
 const shutdownTimeoutWarning = "Some clients or peers were too slow to read their pending messages"
 
-// start runs the server until it is stopped. With -t it only validates the settings.
-func start(ctx context.Context, s *settings, args []string, std console.Streams) error {
+// start runs the server until it is stopped. With -t it only validates the settings. from is the server that has
+// started this process, or nil.
+func start(ctx context.Context, s *settings, args []string, std console.Streams, from *upgrade.Predecessor) (err error) {
 	path, ignore, test := s.configFile, s.ignoreUnsupported, s.test
-	piped, err := s.pipedInvitation(std.In)
-	if err != nil {
+	var piped string
+	if from != nil {
+		piped = from.Invitation
+	} else if piped, err = s.pipedInvitation(std.In); err != nil {
 		return err
 	}
 	read := func() (*settings, []config.Warning, error) {
@@ -46,9 +50,24 @@ func start(ctx context.Context, s *settings, args []string, std console.Streams)
 	if err != nil {
 		return err
 	}
-	if !test {
-		return serve(ctx, s, warnings, read, std.Err)
+	if test {
+		return s.check(path, warnings, std)
 	}
+	if from == nil && s.takeOver != "" {
+		if from, err = askToTakeOver(ctx, s.takeOver); err != nil {
+			return err
+		}
+		defer func() {
+			if err != nil && from.Pending() {
+				from.Refuse(err)
+			}
+		}()
+	}
+	return serve(ctx, newDaemon(read, upgrade.Secrets{Args: args, Invitation: piped}), s, warnings, std.Err, from)
+}
+
+// check validates the settings of the file at path, for -t.
+func (s *settings) check(path string, warnings []config.Warning, std console.Streams) (err error) {
 	if path == "" {
 		return errors.New("-t: needs --config with the file to check")
 	}
@@ -119,17 +138,20 @@ func tlsOptions(files *certs.Files, load func(certs.Files) (*certs.Source, error
 	return node.NewTLSOptions(source), nil
 }
 
-// serve runs the server until it is stopped. A reload calls read for the new settings.
-func serve(ctx context.Context, s *settings, warnings []config.Warning, read readFunc, stderr io.Writer) (err error) {
+// serve runs the server until it is stopped. It takes over from another process unless from is nil.
+func serve(ctx context.Context, d *daemon, s *settings, warnings []config.Warning, stderr io.Writer, from *upgrade.Predecessor) (err error) {
 	log, err := openLog(s, stderr)
 	if err != nil {
 		return err
 	}
 	defer log.close()
+	if s.succeeds = from != nil; s.succeeds {
+		log.share()
+	}
 	if !log.isStderr() {
 		// run prints a fatal error only to standard error, so log it too.
 		defer func() {
-			if err != nil {
+			if err != nil && !from.Pending() {
 				log.Log(ctx, node.LevelFatal, err.Error())
 			}
 		}()
@@ -145,76 +167,142 @@ func serve(ctx context.Context, s *settings, warnings []config.Warning, read rea
 	for _, w := range warnings {
 		log.Warn(w.String())
 	}
-	s.Node.Logger = log.Logger
+	d.signals, d.log, d.notifier = signals, log, systemd.NewNotifier(log.Logger)
+	process := upgrade.NewProcess(from, d.notifier, log.Logger)
+	defer func() { process.Close(err) }()
+	d.process = process
+	if err := d.build(s, from); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if err := d.run(ctx, stop, from); !d.isReplaced() {
+		return err
+	}
+	// Nothing here refers to the daemon any more, so that its memory is freed when the relay ends.
+	return process.Retire(signals, d.relay)
+}
+
+func newDaemon(read readFunc, secrets upgrade.Secrets) *daemon {
+	return &daemon{
+		serverState:   &serverState{},
+		leaveRequests: make(chan bool, 1),
+		reloads:       make(chan chan<- reloadResult),
+		upgrades:      make(chan upgradeJob),
+		replaced:      make(chan struct{}),
+		read:          read,
+		secrets:       secrets,
+		endpoints:     &endpoints{},
+		stopSampling:  func() {},
+	}
+}
+
+// build makes the node and the services around it. It opens no port.
+func (d *daemon) build(s *settings, from *upgrade.Predecessor) error {
+	log := d.log
 	if err := s.prepare(log.Logger); err != nil {
 		return err
 	}
-	d := &daemon{
-		serverState:   &serverState{},
-		signals:       signals,
-		leaveRequests: make(chan bool, 1),
-		reloads:       make(chan chan<- reloadResult),
-		read:          read,
-		log:           log,
-		notifier:      systemd.NewNotifier(log.Logger),
+	if from != nil {
+		s.Node.Predecessor = &from.Identity
+		if len(from.GossipKeys) > 0 && s.GossipKeyFile == "" {
+			d.savedKeys.Store(&from.GossipKeys)
+		}
 	}
+	d.attach(s)
 	d.setSettings(s)
-	s.Node.Leave, s.Node.Cluster.KeepGossipKeys = d.requestLeave, d.saveKeys
 	n, err := node.New(s.Node)
 	if err != nil {
 		return s.withSource(err)
 	}
 	d.node = n
 	d.monitor = monitor.New(d.serverState)
-	system.New(n, d.monitor, func(ctx context.Context) error {
+	d.system = system.New(n, d.monitor, func(ctx context.Context) error {
 		_, err := d.requestReload(ctx)
 		return err
 	}, log.Logger)
 
+	return nil
+}
+
+// open opens the ports, starts the node and announces the server. stopped reports that the node was started but must
+// shut down. stop cancels ctx.
+func (d *daemon) open(ctx context.Context, stop context.CancelFunc) (stopped bool, err error) {
+	s, log := d.settings(), d.log.Logger
 	if err := openStateDir(s.Node.Cluster.StateDir); err != nil {
-		return err
+		return false, err
 	}
-	x, err := openEndpoints(s, n)
+	x, err := openEndpoints(s, d.node)
 	if err != nil {
-		return err
+		return false, err
 	}
 	d.endpoints = x
-	defer func() { d.endpoints.close() }()
-
-	x.serve(&endpoints{}, d.serverState, log.Logger)
-	nodeCtx, stop := context.WithCancel(ctx)
-	defer stop()
+	x.serve(&endpoints{}, d.serverState, log)
 	d.notifier.Starting(s.Node.Cluster.ReadyTimeout)
-	stopped, err := d.start(nodeCtx, stop)
-	if err != nil {
-		return s.withSource(startError(err, &s.Node))
+	if stopped, err = d.start(ctx, stop); err != nil {
+		return false, s.withSource(startError(err, &s.Node))
 	}
-	if err := n.Err(); err != nil {
-		return s.withSource(err)
+	if err := d.node.Err(); err != nil {
+		return false, s.withSource(err)
 	}
-	defer d.monitor.StartSampling()()
+	if stopped {
+		return true, nil
+	}
+	d.stopSampling = d.monitor.StartSampling()
+	s.limitRuntime(log)
+	d.phase.Store(phaseServing)
+	if err = d.publishAdmin(); err == nil {
+		err = d.announce()
+	}
+	if err == nil {
+		d.notifier.Ready()
+	}
+	return err != nil, err
+}
+
+// run serves until the server has stopped or another process has taken over.
+func (d *daemon) run(ctx context.Context, stop context.CancelFunc, from *upgrade.Predecessor) (err error) {
+	n, log := d.node, d.log
+	defer func() {
+		if !d.isReplaced() {
+			d.stopSampling()
+			d.endpoints.close()
+		}
+	}()
+	stopped := false
+	if from != nil {
+		err = d.takeOver(ctx, from)
+	} else {
+		stopped, err = d.open(ctx, stop)
+	}
 	if !stopped {
-		s.limitRuntime(log.Logger)
-		d.phase.Store(phaseServing)
-		if err = d.announce(); err == nil {
-			d.notifier.Ready()
-			defer d.notifier.Watch(n.Alive)()
-			d.loop()
+		if err != nil {
+			return err
+		}
+		d.stopWatchdog = d.notifier.Watch(n.Alive)
+		defer d.stopWatchdog()
+		if d.loop(); d.isReplaced() {
+			return nil
 		}
 	}
 
 	log.Info("Initiating Shutdown...")
 	d.phase.Store(phaseStopping)
 	d.notifier.Stopping("Shutting down", shutdownTimeout)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
-	defer cancel()
-	if n.Shutdown(ctx) != nil {
-		log.Warn(shutdownTimeoutWarning)
-	}
+	d.stopNode(ctx)
 	d.leaving.Wait() // let the lame duck goroutine log its result
 	log.Info("Server Exiting..")
 	if err == nil && n.Err() != nil {
 		err = d.settings().withSource(n.Err()) // the node has stopped by itself
 	}
 	return err
+}
+
+// stopNode closes all connections, even if ctx has ended.
+func (d *daemon) stopNode(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	defer cancel()
+	if d.node.Shutdown(ctx) != nil {
+		d.log.Warn(shutdownTimeoutWarning)
+	}
 }

@@ -36,6 +36,8 @@ type settings struct {
 	ignoreUnsupported bool
 	test              bool
 	signal            string
+	takeOver          string // value of --take_over
+	succeeds          bool   // another process still serves, so no file may be created
 }
 
 func newSettings() *settings {
@@ -152,6 +154,11 @@ func (s *settings) flags() []cli.Flag {
 			Usage: "accept commands such as shoal drain on the Unix socket `PATH`, which only this user can access; off disables " +
 				"it",
 			DefaultText: "PORT.sock in a private directory", Value: s.AdminSocket, Destination: &s.AdminSocket},
+		&cli.StringFlag{Category: categoryServer, Name: "take_over",
+			Usage: "take over the connections of the server at this admin `SOCKET`; start as usual if none runs", Destination: &s.takeOver},
+		&cli.GenericFlag{Category: categoryServer, Name: "relay_time",
+			Usage:       "maximum `TIME` that the old process relays TLS and WebSocket connections after an upgrade",
+			DefaultText: "24h", Value: cmdline.Duration(&s.RelayTime)},
 		&cli.BoolFlag{Category: categoryServer, Name: "no_header_support",
 			Usage: "disable message headers", Value: o.NoHeaders, Destination: &o.NoHeaders},
 		&cli.StringFlag{Category: categoryServer, Name: "signal", Aliases: []string{"sl"},

@@ -16,6 +16,7 @@ type File struct {
 	partial  bool // the last write stopped in the middle of a line
 	size     int  // size in bytes; -1 if it is not a regular file
 	rotation Rotation
+	shared   bool // see Share
 
 	lost      int   // lost lines that are not yet reported in the file
 	totalLost int   // lost lines since OpenFile
@@ -49,6 +50,14 @@ func sizeOf(file *os.File) int {
 func (f *File) Write(line []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.shared {
+		file, err := open(f.path)
+		if err != nil {
+			return 0, err
+		}
+		defer file.Close()
+		return file.Write(line)
+	}
 	n := 0
 	err := f.resume()
 	if err == nil {
@@ -88,15 +97,32 @@ func (f *File) Reopen() error {
 		return err
 	}
 	f.mu.Lock()
-	old := f.file
-	f.file, f.partial, f.size, f.removed = file, false, sizeOf(file), false
+	old, closed := f.file, f.shared
+	f.file, f.partial, f.size, f.removed, f.shared = file, false, sizeOf(file), false, false
 	f.mu.Unlock()
+	if closed {
+		return nil
+	}
 	return old.Close()
+}
+
+// Share leaves the rotation of a regular file to another process, until [File.Reopen]. Each write opens the path, so
+// that no line goes to a renamed file and no deleted file stays on the disk.
+func (f *File) Share() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.size >= 0 {
+		f.shared = true
+		f.file.Close()
+	}
 }
 
 // Close closes the file.
 func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.shared {
+		return nil
+	}
 	return f.file.Close()
 }

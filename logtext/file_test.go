@@ -1,6 +1,7 @@
 package logtext
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -89,5 +90,30 @@ func TestFileEndsPartialLine(t *testing.T) {
 func TestOpenFileFails(t *testing.T) {
 	if _, err := OpenFile(t.TempDir()); err == nil {
 		t.Error("a directory was opened as a log")
+	}
+}
+
+func TestSharedFileFollowsRotation(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log")
+	f, err := OpenFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	f.SetRotation(Rotation{MaxSize: 1})
+	f.Share()
+	if err := os.Rename(path, path+".1"); err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprintln(f, "shared")
+	if got, _ := os.ReadFile(path); string(got) != "shared\n" {
+		t.Errorf("the shared file has %q", got)
+	}
+	if err := f.Reopen(); err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprintln(f, "owned")
+	if got, _ := os.ReadFile(path); len(got) > 0 {
+		t.Errorf("the owner did not rotate: %q", got)
 	}
 }

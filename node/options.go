@@ -52,6 +52,9 @@ const DefaultWebSocketHandshake = 5 * time.Second
 // Options configure a [Node]. The zero value of every field means its default, so that
 // Options{} describes a usable node on 0.0.0.0:4222.
 type Options struct {
+	// Predecessor is the node that this one takes over from, or nil.
+	Predecessor *Identity
+
 	// ServerName is the node's name, which must be unique in the cluster. See [Node.Name] for the default.
 	ServerName string
 	// Host is the listening address for clients. It defaults to 0.0.0.0, which means all IPv4 and IPv6

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"time"
 )
 
 // Ask sends a request to the shoal node with the given ID, which may be this node, and waits for the response.
@@ -70,6 +71,9 @@ type MemberStatus struct {
 	Settings map[string]map[string]string `json:"settings"`
 	// Streams is nil unless the server stores streams in a cluster.
 	Streams *MemberStreams `json:"streams,omitempty"`
+	// Relayed counts the connections that older processes relay; see [Node.Relayed].
+	Relayed      int       `json:"relayed,omitempty"`
+	RelayedSince time.Time `json:"relayed_since,omitzero"`
 }
 
 // MemberStreams counts the streams that a server leads and stores.
@@ -99,7 +103,9 @@ func (n *Node) StatusOf(ctx context.Context, id string) (s MemberStatus, err err
 // handleRequests registers the commands that other servers may send.
 func (n *Node) handleRequests() {
 	n.mesh.HandleRequest("status", false, func(context.Context, string, json.RawMessage) (any, error) {
-		return MemberStatus{Connections: n.Stats().Connections, Draining: n.Draining(), Settings: n.settings(), Streams: n.memberStreams()}, nil
+		s := MemberStatus{Connections: n.Stats().Connections, Draining: n.Draining(), Settings: n.settings(), Streams: n.memberStreams()}
+		s.Relayed, s.RelayedSince = n.Relayed()
+		return s, nil
 	})
 	n.mesh.HandleRequest("claims", false, func(context.Context, string, json.RawMessage) (any, error) {
 		return claimResponse{n.hasDrainClaim()}, nil

@@ -137,11 +137,12 @@ func (a *client) call(ctx context.Context, method, path string, in, out any) err
 	if err != nil {
 		return err
 	}
-	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	// Each request gets its own connection, because an upgrade closes idle ones.
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return dial(ctx, socket)
 	}}
 	defer transport.CloseIdleConnections()
-	httpClient := &http.Client{Transport: transport, Timeout: commandTimeout + time.Second}
+	httpClient := &http.Client{Transport: transport, Timeout: timeoutOf(path) + time.Second}
 	if err := probe(ctx, httpClient); err != nil {
 		return socketError(socket, err)
 	}
@@ -158,6 +159,9 @@ func (a *client) call(ctx context.Context, method, path string, in, out any) err
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxResponseSize))
 	if err != nil {
 		return socketError(socket, err)
+	}
+	if response.StatusCode == http.StatusNotFound {
+		return errors.New("the running server is too old for this command, restart it")
 	}
 	if response.StatusCode != http.StatusOK {
 		var refused errorResponse

@@ -26,6 +26,7 @@ func Commands(std console.Streams) []*cli.Command {
 		rttCommand(std),
 		keysCommand(std),
 		reloadCommand(std),
+		upgradeCommand(std),
 	}
 }
 

@@ -226,6 +226,12 @@ func showMembers(w io.Writer, list *memberList, asJSON, drift bool, now time.Tim
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	for _, m := range list.Members {
+		if m.Relayed > 0 {
+			fmt.Fprintf(w, "%s: an old process is relaying for %s since an upgrade %s ago.\n", list.label(m.ID, m.Name),
+				console.Plural(m.Relayed, "connection"), age(now.Sub(m.RelayedSince)))
+		}
+	}
 	for _, p := range problems {
 		fmt.Fprintln(w, p+".")
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"shoal/command/console"
+	"shoal/command/upgrade"
 	"shoal/membership"
 	"shoal/node"
 	"shoal/node/config"
@@ -44,6 +45,10 @@ type Server struct {
 	Reload func(context.Context) ([]config.Change, error)
 	// GossipKeys returns the gossip keys, except keys derived from the cluster password.
 	GossipKeys func() [][]byte
+	// Upgrader replaces the process of the server.
+	Upgrader upgrade.Upgrader
+	// Yield hands the server over to the process at the other end of a connection.
+	Yield func(context.Context, *net.UnixConn) error
 }
 
 // Request and response bodies. Read-only commands use GET, and all others use POST.
@@ -92,7 +97,7 @@ func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	serve := func(pattern string, handle func(ctx context.Context, r *http.Request) (any, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			ctx, cancel := context.WithTimeout(r.Context(), commandTimeout)
+			ctx, cancel := context.WithTimeout(r.Context(), timeoutOf(r.URL.Path))
 			defer cancel()
 			r.Body = http.MaxBytesReader(w, r.Body, maxRequestSize)
 			got, err := handle(ctx, r)
@@ -116,6 +121,8 @@ func (s *Server) handler() http.Handler {
 		changes, err := s.Reload(ctx)
 		return reloadResponse{changes}, err
 	})
+	serve("POST /upgrade", s.upgrade)
+	mux.HandleFunc("POST /--take_over", s.takeOver)
 	serve("POST /join", s.join)
 	serve("POST /leave", s.leave)
 	serve("POST /drain", s.drain)

@@ -42,6 +42,9 @@ type memberRow struct {
 	Error       string  `json:"error,omitempty"` // why the status request failed
 
 	Streams *node.MemberStreams `json:"streams,omitempty"`
+	// Relayed counts the connections that older processes of the member relay.
+	Relayed      int       `json:"relayed,omitempty"`
+	RelayedSince time.Time `json:"relayed_since,omitzero"`
 
 	settings map[string]map[string]string
 }
@@ -90,6 +93,7 @@ func (s *Server) members(ctx context.Context) memberList {
 				return
 			}
 			row.Connections, row.Draining, row.settings, row.Streams = &s.Connections, s.Draining, s.Settings, s.Streams
+			row.Relayed, row.RelayedSince = s.Relayed, s.RelayedSince
 		})
 	}
 	wg.Wait()

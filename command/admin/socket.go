@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"shoal/command/console"
+	"shoal/command/upgrade"
 )
 
 // socketOff is the value of --admin_socket that switches the socket off.
@@ -60,35 +61,41 @@ func checkDir(dir string) error {
 // permissions, and only then moves to its path. A socket that refuses connections at that path is therefore
 // always stale.
 type Socket struct {
-	path     string // empty until the client port is known
-	dir      string
-	optional bool  // the default socket; a failure is only logged
-	openErr  error // reported after the server has started, because a failed start may have the same cause
-	tempDir  string
-	listener *net.UnixListener
-	file     os.FileInfo // the file at path; nil until it is published
-	server   *http.Server
-	done     chan struct{} // closed when the serving goroutine has ended
+	path      string // empty until the client port is known
+	dir       string
+	optional  bool  // the default socket; a failure is only logged
+	openErr   error // reported after the server has started, because a failed start may have the same cause
+	tempDir   string
+	inherited string // identifies the file of a listener from the old process
+	conns     upgrade.HTTPConns
+	listener  *net.UnixListener
+	file      os.FileInfo // the file at path; nil until it is published
+	server    *http.Server
+	done      chan struct{} // closed when the serving goroutine has ended
 }
 
 // Listen opens the socket that flag, the value of --admin_socket, names. An empty flag selects the
 // default path for the client port. It returns nil if the socket is switched off.
 func Listen(flag string, port int) (*Socket, error) {
-	s := &Socket{path: flag, dir: filepath.Dir(flag)}
-	switch {
-	case flag == socketOff:
+	if flag == socketOff {
 		return nil, nil
-	case flag == "":
-		s.optional, s.dir = true, defaultDir()
-		if port > 0 {
-			s.path = socketPath(s.dir, port)
-		}
+	}
+	s := newSocket(flag)
+	if s.optional && port > 0 {
+		s.path = socketPath(s.dir, port)
 	}
 	s.openErr = s.open()
 	if s.openErr != nil && !s.optional {
 		return nil, s.fail(s.openErr, nil)
 	}
 	return s, nil
+}
+
+func newSocket(flag string) *Socket {
+	if flag == "" {
+		return &Socket{optional: true, dir: defaultDir()}
+	}
+	return &Socket{path: flag, dir: filepath.Dir(flag)}
 }
 
 // fail returns err as an error of --admin_socket. For an optional socket it logs err and returns nil.
@@ -171,10 +178,7 @@ func (s *Socket) Publish(port int, server *Server) error {
 	if s.path == "" {
 		s.path = socketPath(s.dir, port)
 	}
-	err := s.checkPath()
-	if err == nil {
-		err = os.Rename(filepath.Join(s.tempDir, "s"), s.path)
-	}
+	err := s.place()
 	if err == nil {
 		s.file, err = os.Lstat(s.path)
 	}
@@ -188,16 +192,40 @@ func (s *Socket) Publish(port int, server *Server) error {
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		ConnContext:       withCaller,
+		ConnState:         s.conns.Track,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	s.done = make(chan struct{})
 	go func() {
 		defer close(s.done)
-		if err := s.server.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.server.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			log.Error("The admin socket failed", "path", s.path, "err", err)
 		}
 	}()
 	return nil
+}
+
+// place puts a listening socket at the path.
+func (s *Socket) place() error {
+	if s.isInherited() {
+		return nil
+	}
+	if s.tempDir == "" { // the old process had another socket, or none
+		s.Close()
+		if err := s.open(); err != nil {
+			return err
+		}
+	}
+	if err := s.checkPath(); err != nil {
+		return err
+	}
+	return os.Rename(filepath.Join(s.tempDir, "s"), s.path)
+}
+
+// ownsFile reports whether the file at the path is still the published one.
+func (s *Socket) ownsFile() bool {
+	info, err := os.Lstat(s.path)
+	return err == nil && os.SameFile(info, s.file)
 }
 
 // closeTimeout limits the wait for responses in progress, such as the response to the command that stops the server.
@@ -206,7 +234,7 @@ const closeTimeout = 500 * time.Millisecond
 // Close closes the socket and removes its file, unless another server has replaced the file.
 func (s *Socket) Close() {
 	if s.server != nil {
-		if info, err := os.Lstat(s.path); err == nil && os.SameFile(info, s.file) {
+		if s.ownsFile() {
 			os.Remove(s.path)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)

@@ -2,7 +2,10 @@ package upgrade
 
 import (
 	"context"
+	"fmt"
 	"time"
+
+	"shoal/command/console"
 )
 
 // Upgrader upgrades the server of this process.
@@ -33,17 +36,18 @@ const (
 
 // Result describes a request that has succeeded.
 type Result struct {
-	Action  Action        `json:"action" state:"1"`
-	Server  string        `json:"server" state:"2"` // name
-	From    string        `json:"from" state:"3"`   // version of the old program
-	To      string        `json:"to" state:"4"`     // version of the new program
-	File    string        `json:"file" state:"5"`   // path of the new program
-	PID     int           `json:"pid" state:"6"`    // process that serves now
-	Pause   time.Duration `json:"pause" state:"7"`
-	Clients int           `json:"clients" state:"8"`
-	Routes  int           `json:"routes" state:"9"`
-	Relayed int           `json:"relayed" state:"10"` // connections that the old process relays
-	Changes []string      `json:"changes,omitempty"`  // settings that a reload has changed
+	Action    Action        `json:"action" state:"1"`
+	Server    string        `json:"server" state:"2"` // name
+	From      string        `json:"from" state:"3"`   // version of the old program
+	To        string        `json:"to" state:"4"`     // version of the new program
+	File      string        `json:"file" state:"5"`   // path of the new program
+	PID       int           `json:"pid" state:"6"`    // process that serves now
+	Pause     time.Duration `json:"pause" state:"7"`
+	Clients   int           `json:"clients" state:"8"`
+	Routes    int           `json:"routes" state:"9"`
+	Relayed   int           `json:"relayed" state:"10"` // connections that the old process relays
+	RelayTime time.Duration `json:"relay_time" state:"11"`
+	Changes   []string      `json:"changes,omitempty"` // settings that a reload has changed
 }
 
 // Status describes the process of a server.
@@ -61,4 +65,16 @@ type Status struct {
 	Attempts  int     `json:"attempts"`
 	Last      *Result `json:"last,omitempty"`
 	LastError string  `json:"last_error,omitempty"`
+}
+
+// String describes the result in one line.
+func (r Result) String() string {
+	switch r.Action {
+	case Checked:
+		return fmt.Sprintf("%s can be upgraded from %s to %s (%s); nothing has changed", r.Server, r.From, r.To, r.File)
+	case Reloaded:
+		return fmt.Sprintf("%s runs this program already; reloaded, %s changed", r.Server, console.Plural(len(r.Changes), "option"))
+	}
+	return fmt.Sprintf("Upgraded %s from %s to %s: process %d took over %s and %s in a pause of %.1f ms", r.Server, r.From, r.To,
+		r.PID, console.Plural(r.Clients, "client"), console.Plural(r.Routes, "route"), r.Pause.Seconds()*1000)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"shoal/node"
 	"shoal/node/auth"
@@ -41,6 +42,8 @@ type Settings struct {
 	// PIDFile and AdminSocket are file paths, and PortsDir is a directory. An empty path disables the
 	// feature, except that AdminSocket then uses its default.
 	PIDFile, PortsDir, AdminSocket string
+	// RelayTime limits how long the old process relays connections after an upgrade.
+	RelayTime time.Duration
 	// GossipKeyFile, if set, is the file with the gossip encryption keys.
 	GossipKeyFile string
 	// ClusterPassFile, if set, is the file with the cluster password.
@@ -103,7 +106,8 @@ func Default() *Settings {
 				Compression:  node.CompressionOff,
 			},
 		},
-		Log: Log{Format: "text", Time: true},
+		Log:       Log{Format: "text", Time: true},
+		RelayTime: 24 * time.Hour,
 	}
 }
 

@@ -95,6 +95,7 @@ func (s *Settings) options() []option {
 		{"pid_file", s.PIDFile, false},
 		{"ports_file_dir", s.PortsDir, false},
 		{"admin_socket", s.AdminSocket, false},
+		{"relay_time", s.RelayTime, false},
 		{"authorization", s.Auth, true},
 		{"authorization.timeout", o.AuthTimeout, false},
 		{"accounts", o.Accounts, true},

@@ -41,7 +41,7 @@ func TestDiff(t *testing.T) {
 // TestDiffCoversAllFields checks that Diff detects a change of every setting.
 func TestDiffCoversAllFields(t *testing.T) {
 	// These fields are derived from other options, or are not options.
-	derived := []string{"Digest", "keys", "Authenticator", "Logger", "Leave", "KeepGossipKeys", "Optional", "OpenFiles", "FS"}
+	derived := []string{"Digest", "keys", "Authenticator", "Logger", "Leave", "Predecessor", "KeepGossipKeys", "Optional", "OpenFiles", "FS"}
 	withWebSocket := func() *Settings {
 		s := Default()
 		s.Node.WebSocket = &node.WebSocketOptions{}

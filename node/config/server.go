@@ -30,6 +30,7 @@ func (l *loader) server(b *block) {
 	b.text(&s.PIDFile, "pidfile", "pid_file")
 	b.text(&s.PortsDir, "ports_file_dir")
 	b.adminSocket(s)
+	b.duration(&s.RelayTime, false, "relay_time")
 
 	b.tls(s)
 	b.cluster(s)

@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,15 +18,18 @@ const (
 
 // Sample holds the traffic rates of all clients, per second, for the interval that ends at Time.
 type Sample struct {
-	Time     int64   `json:"t"` // in Unix milliseconds
-	InMsgs   float64 `json:"in_msgs"`
-	OutMsgs  float64 `json:"out_msgs"`
-	InBytes  float64 `json:"in_bytes"`
-	OutBytes float64 `json:"out_bytes"`
+	Time     int64   `json:"t" state:"1"` // in Unix milliseconds
+	InMsgs   float64 `json:"in_msgs" state:"2"`
+	OutMsgs  float64 `json:"out_msgs" state:"3"`
+	InBytes  float64 `json:"in_bytes" state:"4"`
+	OutBytes float64 `json:"out_bytes" state:"5"`
 }
 
 // rate is the traffic of a connection, per second.
-type rate struct{ msgs, bytes float64 }
+type rate struct {
+	Msgs  float64 `state:"1"`
+	Bytes float64 `state:"2"`
+}
 
 // history records the recent traffic of a node.
 type history struct {
@@ -95,8 +99,8 @@ func (h *history) record(n *node.Node, now time.Time) {
 		for id, t := range byRoute {
 			before := h.byRoute[id]
 			h.routes[id] = rate{
-				msgs:  per(t.InMsgs+t.OutMsgs, before.InMsgs+before.OutMsgs),
-				bytes: per(t.InBytes+t.OutBytes, before.InBytes+before.OutBytes),
+				Msgs:  per(t.InMsgs+t.OutMsgs, before.InMsgs+before.OutMsgs),
+				Bytes: per(t.InBytes+t.OutBytes, before.InBytes+before.OutBytes),
 			}
 		}
 	}
@@ -128,4 +132,17 @@ func (h *history) routeRate(id uint64) rate {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.routes[id]
+}
+
+func (h *history) save() Memory {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return Memory{Samples: slices.Clone(h.samples), Routes: h.routes, Subjects: h.subjects.top, Watched: h.subjects.requested}
+}
+
+func (h *history) restore(m Memory) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.samples, h.routes = m.Samples[max(0, len(m.Samples)-maxSamples):], m.Routes
+	h.subjects = subjectRates{requested: m.Watched, top: m.Subjects}
 }

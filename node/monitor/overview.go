@@ -128,8 +128,8 @@ func (m *Monitor) serverStats(ctx context.Context, q statsQuery) (*ServerStats, 
 			f.Routes = append(f.Routes, RouteStats{To: id, RTT: milliseconds(r.RTT)})
 		}
 		rate := m.history.routeRate(r.ID)
-		f.Routes[i].Msgs += rate.msgs
-		f.Routes[i].Bytes += rate.bytes
+		f.Routes[i].Msgs += rate.Msgs
+		f.Routes[i].Bytes += rate.Bytes
 		f.Routes[i].Pending += r.Pending
 	}
 	return f, nil

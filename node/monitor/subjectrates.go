@@ -19,10 +19,10 @@ const (
 
 // SubjectRate is the rate at which a server delivers messages to its clients' subscriptions to one subject.
 type SubjectRate struct {
-	Account string  `json:"account"`
-	Subject string  `json:"subject"`
-	Msgs    float64 `json:"msgs"` // per second
-	Subs    int     `json:"subs"`
+	Account string  `json:"account" state:"1"`
+	Subject string  `json:"subject" state:"2"`
+	Msgs    float64 `json:"msgs" state:"3"` // per second
+	Subs    int     `json:"subs" state:"4"`
 }
 
 // subjectRates derives rates from the message counters of subscriptions. These counters exist anyway, so

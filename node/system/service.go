@@ -52,6 +52,12 @@ func (s *Service) Serve(ctx context.Context) {
 	s.slow.wait()
 }
 
+// Sequence returns the number of the last message.
+func (s *Service) Sequence() uint64 { return s.seq.Load() }
+
+// AdvanceSequence skips n numbers, which the previous process of the server has used.
+func (s *Service) AdvanceSequence(n uint64) { s.seq.Add(n) }
+
 // server identifies the sender of a message.
 type server struct {
 	Name      string            `json:"name"`

@@ -1,0 +1,31 @@
+package monitor
+
+import "time"
+
+// Memory is what a monitor passes on to the monitor of the next process in an upgrade.
+type Memory struct {
+	Samples  []Sample         `state:"1"`
+	Routes   map[uint64]rate  `state:"2"`
+	Subjects []SubjectRate    `state:"3"`
+	Watched  time.Time        `state:"4"` // last request for Subjects
+	Requests map[string]int64 `state:"5"` // by path
+}
+
+// Memory returns the history, the latest rates and the request counts.
+func (m *Monitor) Memory() Memory {
+	requests := make(map[string]int64)
+	for path, count := range m.requests {
+		requests[path] = count.Load()
+	}
+	memory := m.history.save()
+	memory.Requests = requests
+	return memory
+}
+
+// Restore continues where the monitor of the previous process has stopped. Call it before [Monitor.StartSampling].
+func (m *Monitor) Restore(memory Memory) {
+	for path, count := range m.requests {
+		count.Add(memory.Requests[path])
+	}
+	m.history.restore(memory)
+}
