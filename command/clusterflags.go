@@ -45,6 +45,8 @@ func clusterFlags(s *settings) []cli.Flag {
 			Usage: "advertise this `HOST:PORT` to other servers", Value: c.Advertise, Destination: &c.Advertise},
 		&cli.BoolFlag{Category: categoryCluster, Name: "no_advertise",
 			Usage: "do not advertise other servers to clients", Value: c.NoAdvertise, Destination: &c.NoAdvertise},
+		&cli.BoolFlag{Category: categoryCluster, Name: "no_balance",
+			Usage: "do not move clients from or to this server to spread them evenly", Value: s.NoBalance, Destination: &s.NoBalance},
 		&cli.GenericFlag{Category: categoryCluster, Name: "connect_retries",
 			Usage: "reconnect attempts for a lost server that is not in --routes, `N`", DefaultText: "no limit",
 			Value: cmdline.Int(&c.ConnectRetries, 0, math.MaxInt32)},

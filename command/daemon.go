@@ -14,6 +14,7 @@ import (
 	"shoal/command/systemd"
 	"shoal/command/upgrade"
 	"shoal/node"
+	"shoal/node/balance"
 	"shoal/node/system"
 )
 
@@ -28,6 +29,8 @@ type daemon struct {
 	savedKeys     atomic.Pointer[[][]byte] // gossip keys changed at run time, or nil
 	log           *serverLog
 	notifier      *systemd.Notifier
+	balancer      *balance.Balancer
+	stopBalancer  func()
 	leaving       sync.WaitGroup // the lame duck goroutine
 	logFails      bool           // result of the last checkLog
 	system        *system.Service
@@ -108,6 +111,7 @@ func (d *daemon) publishAdmin() error {
 		Log:            d.log.Logger,
 		ClusterOptions: func() *node.ClusterOptions { return &d.settings().Node.Cluster },
 		Clusterz:       d.Clusterz,
+		Balancer:       d.balancer,
 		Healthz:        d.monitor.Healthz,
 		Leave:          d.requestLeave,
 		Reload:         d.requestReload,

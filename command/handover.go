@@ -191,7 +191,7 @@ func (d *daemon) handOver(ctx context.Context, req upgrade.Request, start func()
 	}
 	r.Action, r.PID, r.RelayTime = upgrade.Upgraded, next.PID, options.RelayTime
 	r.Pause, r.Clients, r.Routes, r.Relayed = got.Pause, got.Clients, got.Routes, got.Relayed
-	err = errors.Join(err, next.Finish(r, upgrade.Figures{Monitor: d.monitor.Memory(), Sequence: d.system.Sequence()}))
+	err = errors.Join(err, next.Finish(r, upgrade.Figures{Monitor: d.monitor.Memory(), Balance: d.balancer.State(), Sequence: d.system.Sequence()}))
 	if next.PID != os.Getpid() { // two containers can have the same PID, and then the same files
 		d.endpoints.removeFiles()
 	}
@@ -209,6 +209,7 @@ func (d *daemon) commit(next *upgrade.Successor) {
 	d.stopWatchdog()
 	next.Commit()
 	d.stopSampling()
+	d.stopBalancer()
 }
 
 // releaseDelay is the time from an upgrade until the old process collects its garbage. The new process needs the

@@ -16,6 +16,7 @@ import (
 	"shoal/command/systemd"
 	"shoal/command/upgrade"
 	"shoal/node"
+	"shoal/node/balance"
 	"shoal/node/certs"
 	"shoal/node/config"
 	"shoal/node/monitor"
@@ -217,6 +218,8 @@ func (d *daemon) build(s *settings, from *upgrade.Predecessor) error {
 	}
 	d.node = n
 	d.monitor = monitor.New(d.serverState)
+	d.balancer = balance.New(n, func() bool { return !d.settings().NoBalance })
+	d.monitor.WatchBalancer(d.balancer)
 	d.system = system.New(n, d.monitor, func(ctx context.Context) error {
 		_, err := d.requestReload(ctx)
 		return err
@@ -281,6 +284,8 @@ func (d *daemon) run(ctx context.Context, stop context.CancelFunc, from *upgrade
 		}
 		d.stopWatchdog = d.notifier.Watch(n.Alive)
 		defer d.stopWatchdog()
+		d.stopBalancer = d.balancer.Start()
+		defer d.stopBalancer()
 		if d.loop(); d.isReplaced() {
 			return nil
 		}

@@ -45,6 +45,7 @@ func (d *daemon) takeOver(ctx context.Context, from *upgrade.Predecessor) (err e
 		log.Warn("The old process did not send its history", "err", err)
 	} else {
 		d.monitor.Restore(final.Monitor)
+		d.balancer.Restore(final.Balance)
 		d.system.AdvanceSequence(final.Sequence - early.Sequence)
 	}
 	d.log.own()

@@ -203,3 +203,9 @@ func (n *Node) TLSConfig() *tls.Config {
 	}
 	return nil
 }
+
+// Clients returns the node's server for clients. The node starts, reloads and closes it.
+func (n *Node) Clients() *clients.Server { return n.clients }
+
+// Claimed reports whether the node is draining, about to drain, or in lame duck mode.
+func (n *Node) Claimed() bool { return n.hasDrainClaim() }

@@ -21,6 +21,7 @@ func Commands(std console.Streams) []*cli.Command {
 		membersCommand(std),
 		drainCommand(std),
 		undrainCommand(std),
+		balanceCommand(std),
 		joinCommand(std),
 		leaveCommand(std),
 		rttCommand(std),

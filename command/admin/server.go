@@ -17,6 +17,7 @@ import (
 	"shoal/command/upgrade"
 	"shoal/membership"
 	"shoal/node"
+	"shoal/node/balance"
 	"shoal/node/config"
 	"shoal/node/monitor"
 )
@@ -32,6 +33,8 @@ const (
 type Server struct {
 	Node *node.Node
 	Log  *slog.Logger
+	// Balancer spreads the clients of the cluster.
+	Balancer *balance.Balancer
 	// ClusterOptions returns the current cluster options, which the caller must not modify.
 	ClusterOptions func() *node.ClusterOptions
 	// Clusterz describes the cluster as monitoring shows it.
@@ -127,6 +130,8 @@ func (s *Server) handler() http.Handler {
 	serve("POST /leave", s.leave)
 	serve("POST /drain", s.drain)
 	serve("POST /undrain", s.undrain)
+	serve("GET /balance", s.balance)
+	serve("POST /balance", s.balance)
 	serve("GET /keys", s.listKeys)
 	serve("POST /keys/install", s.changeKeys(func(ctx context.Context, k *membership.Keyring, o *keyRequest) error {
 		o.Fingerprint = membership.Fingerprint(o.Key)

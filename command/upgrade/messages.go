@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"shoal/node"
+	"shoal/node/balance"
 	"shoal/node/monitor"
 )
 
@@ -77,6 +78,7 @@ type ready struct {
 type Figures struct {
 	Monitor  monitor.Memory `state:"1"`
 	Sequence uint64         `state:"2"` // number of the last message of the system service
+	Balance  balance.State  `state:"3"`
 }
 
 type summary struct {

@@ -3,10 +3,11 @@ package auth
 import (
 	"crypto/subtle"
 	"encoding/base64"
+	"runtime"
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
-	"golang.org/x/crypto/blowfish" //lint:ignore SA1019 bcrypt is made of it
+	"golang.org/x/crypto/blowfish"
 )
 
 // A hash is computed in batches of about half a millisecond, with a pause after each. Without pauses it would
@@ -61,4 +62,17 @@ func isHashOf(hash, password string, batch int) bool {
 	}
 	sum := hashEncoding.EncodeToString(text[:sumBytes])
 	return subtle.ConstantTimeCompare([]byte(sum), []byte(hash[sumOffset:])) == 1
+}
+
+// HashSlots returns how many hashes the process computes at once. Each takes a third of a CPU, so half of the CPUs
+// always remain for messages.
+func HashSlots() int { return max(1, runtime.GOMAXPROCS(0)*3/2) }
+
+// HashTime returns about how long it takes to hash the identity's password, or 0 if its login needs no hash.
+func (id *Identity) HashTime() time.Duration {
+	if !id.Proven() || id.configured == nil || !IsHash(id.configured.Password) {
+		return 0
+	}
+	cost, _ := bcrypt.Cost([]byte(id.configured.Password)) // validated with the configuration
+	return (hashPause * 3 / 2 / hashBatch) << cost
 }

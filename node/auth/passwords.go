@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/binary"
-	"runtime"
 	"strings"
 	"sync/atomic"
 
@@ -43,8 +42,7 @@ type hasher struct {
 
 // newVerifier returns a verifier for the secrets, some of which may be hashes.
 func newVerifier(secrets []string) *verifier {
-	// Each hash takes a third of a CPU, so half of the CPUs always remain for messages.
-	slots := max(1, runtime.GOMAXPROCS(0)*3/2)
+	slots := HashSlots()
 	h := &hasher{
 		running: make(chan struct{}, slots),
 		queued:  make(chan struct{}, slots*(1+maxQueued)),

@@ -24,7 +24,10 @@ func (s *Server) greet(c *client, t *transport.TLSOptions) {
 	if s.engine.OutOfFiles() {
 		s.handleOutOfFiles()
 	}
-	refused := s.clients.add(c)
+	refused := redirected
+	if c.web != nil || s.admitsAddress(c.IP(), false) {
+		refused = s.clients.add(c)
+	}
 	if t == nil || !t.HandshakeFirst {
 		if refused == nil {
 			c.sendInfo()

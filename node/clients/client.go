@@ -41,6 +41,8 @@ type client struct {
 	handshakeDone atomic.Bool
 	// acceptsInfo is set after the first PONG if the client accepts INFO at any time.
 	acceptsInfo atomic.Bool
+	// moving is the progress of [Server.Move].
+	moving atomic.Int32
 
 	ticket   *throttle.Ticket // the client's entry in the lobby, until it logs in
 	loggedIn bool             // the client is admitted and has sent something
@@ -70,6 +72,9 @@ func (c *client) kind() string {
 // Inspect implements [pubsub.Handler]. A client that must authenticate has to begin with CONNECT: nothing else
 // it sends is worth parsing.
 func (c *client) Inspect(b []byte) error {
+	if c.moving.Load() != staying && c.Ending() == nil {
+		return c.holdInput()
+	}
 	if c.hasInput {
 		return nil
 	}
@@ -154,6 +159,9 @@ func (c *client) connect(op *wire.Op) error {
 		return &transport.Ending{Reason: transport.ReasonMissingHeaders, Text: wire.TextNoRespondersHeaders}
 	}
 	if !c.connected {
+		if !c.server.admitsClient(c) {
+			return redirected
+		}
 		c.connected = true
 		c.notifyConnected()
 		first := min(c.server.options().FirstPing, c.pingInterval(c.server.options()))

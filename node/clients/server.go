@@ -44,6 +44,7 @@ type Server struct {
 	webRequests throttle.Lobby          // connections to webPort that are not clients yet
 	advertised  atomic.Pointer[address] // the client port as INFO shows it
 	advertiser  advertiser
+	gate        atomic.Pointer[Gate] // nil admits all clients
 
 	clients          registry
 	closed           closedClients

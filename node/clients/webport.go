@@ -173,6 +173,11 @@ func (p *webPort) upgrade(w http.ResponseWriter, r *http.Request) {
 		p.refuse(w, r, http.StatusForbidden, fmt.Errorf("origin %.100q: %w", r.Header.Get("Origin"), err))
 		return
 	}
+	// The JavaScript library tries the next server only if the upgrade itself fails.
+	if ip, _, _ := net.SplitHostPort(r.RemoteAddr); !p.server.admitsAddress(ip, true) {
+		http.Error(w, redirected.Error(), http.StatusServiceUnavailable)
+		return
+	}
 	for name, value := range o.Headers {
 		w.Header().Set(name, value)
 	}

@@ -48,6 +48,8 @@ type Settings struct {
 	GossipKeyFile string
 	// ClusterPassFile, if set, is the file with the cluster password.
 	ClusterPassFile string
+	// NoBalance keeps the server out of the balancing of clients.
+	NoBalance bool
 
 	// Digest is a hash of the file's content, such as sha256:…. It is empty without a file.
 	Digest string

@@ -96,6 +96,7 @@ func (s *Settings) options() []option {
 		{"ports_file_dir", s.PortsDir, false},
 		{"admin_socket", s.AdminSocket, false},
 		{"relay_time", s.RelayTime, false},
+		{"balance", onOff(!s.NoBalance), false},
 		{"authorization", s.Auth, true},
 		{"authorization.timeout", o.AuthTimeout, false},
 		{"accounts", o.Accounts, true},

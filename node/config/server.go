@@ -34,6 +34,9 @@ func (l *loader) server(b *block) {
 
 	b.tls(s)
 	b.cluster(s)
+	balance := true
+	b.flag(&balance, "balance")
+	s.NoBalance = !balance
 	b.webSocket(s)
 	b.jetStream(&o.JetStream)
 	b.accounts(s)

@@ -88,6 +88,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s.accounts(n)
 	s.routes(n)
 	s.gossip(n)
+	s.balance(c.m.balancer)
 	s.jetStream(n.JetStream())
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"shoal/node"
+	"shoal/node/balance"
 )
 
 // Source provides the monitored node and the state of its process. It must be safe for concurrent use.
@@ -28,6 +29,7 @@ type Source interface {
 type Monitor struct {
 	source   Source
 	cpu      *cpuSampler
+	balancer *balance.Balancer        // may be nil
 	requests map[string]*atomic.Int64 // request counters by path, shared by all Handlers
 
 	history     history

@@ -139,3 +139,10 @@ func (s *subscription) isWithin(subject string) bool {
 	}
 	return subjects.Match(s.subject, subject)
 }
+
+// IsSubscribed reports whether any client or peer in the client's account has subscribed to exactly this subject.
+func (c *Client) IsSubscribed(subject string) bool {
+	var r subjects.Result[*subscription]
+	c.account.Load().index.Match([]byte(subject), &r)
+	return slices.ContainsFunc(r.Plain, func(s *subscription) bool { return s.subject == subject })
+}

@@ -106,3 +106,6 @@ func (c *Conn) LocalAddr() string { return c.sock.nc.LocalAddr().String() }
 
 // RandomPort as a port lets the kernel choose a free one.
 const RandomPort = -1
+
+// IsProxied reports whether a proxy has reported the peer's address.
+func (c *Conn) IsProxied() bool { return c.proxied.Load() != nil }

@@ -136,7 +136,7 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 		c.discardInput(e.Delay, lingerBytes)
 	}
 	c.SendLine(lastLine)
-	shutdown := e.Reason == ReasonServerShutdown
+	shutdown := e.Reason == ReasonServerShutdown || e.Reason == ReasonBalanced
 	timeout := l.WriteDeadline
 	if !shutdown || !l.Patient {
 		timeout = min(timeout, flushTimeout)
@@ -154,6 +154,9 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 	case shutdown && !l.Patient:
 		if c.closeWrite() {
 			c.Cork(false) // TLS has only written an alert
+			if e.BeforeRest != nil {
+				e.BeforeRest()
+			}
 			readRest()
 		}
 	case shutdown && flushed:

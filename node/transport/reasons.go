@@ -29,6 +29,8 @@ const (
 	ReasonMaxControlLine        Reason = "Maximum Control Line Exceeded"
 	ReasonServerShutdown        Reason = "Server Shutdown"
 	ReasonKicked                Reason = "Kicked"
+	ReasonBalanced              Reason = "Moved For Balance"
+	ReasonRedirected            Reason = "Redirected For Balance"
 	ReasonDraining              Reason = "Server Draining"
 	ReasonBadClientProto        Reason = "Bad Client Protocol Version"
 	ReasonClusterName           Reason = "Cluster Name Conflict"
@@ -51,6 +53,8 @@ type Ending struct {
 	Delay  time.Duration // delay before Text is sent
 
 	Pending int // backlog of a slow consumer, in bytes
+	// BeforeRest, if set, runs after the peer was sent the end and before its remaining input is executed.
+	BeforeRest func()
 }
 
 func (e *Ending) Error() string {

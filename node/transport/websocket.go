@@ -206,7 +206,7 @@ func closeStatus(r Reason) websocket.StatusCode {
 	switch r {
 	case ReasonClientClosed:
 		return websocket.StatusNormalClosure
-	case ReasonServerShutdown, ReasonDraining, ReasonStale, ReasonReadError, ReasonWriteError:
+	case ReasonServerShutdown, ReasonBalanced, ReasonRedirected, ReasonDraining, ReasonStale, ReasonReadError, ReasonWriteError:
 		return websocket.StatusGoingAway
 	case ReasonProtocol, ReasonBadClientProto:
 		return websocket.StatusProtocolError
