@@ -78,7 +78,7 @@ func (h *streamHost) giveWay() {
 			name = cmp.Or(p.Name, p.ID)
 		}
 	}
-	h.service.GiveWay(name)
+	h.JetStream().GiveWay(name)
 }
 
 // handOver lets other nodes lead the replicated streams, so that they need no election when this node goes.

@@ -3,9 +3,11 @@ package node
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"shoal/node/jetstream"
+	"shoal/node/jetstream/suspension"
 	"shoal/node/pubsub"
 	"shoal/node/streamlinks"
 )
@@ -20,9 +22,11 @@ const (
 // streamHost runs the JetStream service of a node. A nil streamHost stands for a node without streams.
 type streamHost struct {
 	*Node
-	service      *jetstream.Service
-	links        *streamlinks.Links // nil without a cluster port
-	patient      context.Context    // ends when a shutdown has run out of time
+	service      atomic.Pointer[jetstream.Service]
+	suspension   *suspension.Suspension // of the old process in an upgrade
+	heir         *suspension.Heir       // of the new one, until run
+	links        *streamlinks.Links     // nil without a cluster port
+	patient      context.Context        // ends when a shutdown has run out of time
 	hurry        context.CancelFunc
 	meshReady    chan struct{} // closed when the node knows its first peers
 	peersChanged chan struct{}
@@ -34,7 +38,7 @@ func (n *Node) JetStream() *jetstream.Service {
 	if n.streams == nil {
 		return nil
 	}
-	return n.streams.service
+	return n.streams.service.Load()
 }
 
 func newStreamHost(n *Node) (h *streamHost, err error) {
@@ -48,7 +52,8 @@ func newStreamHost(n *Node) (h *streamHost, err error) {
 			return nil, err
 		}
 	}
-	h.service, err = jetstream.New(n.broker, h, n.options().JetStream)
+	service, err := jetstream.New(n.broker, h, n.options().JetStream)
+	h.service.Store(service)
 	return h, err
 }
 
@@ -71,12 +76,12 @@ func (h *streamHost) run(ctx context.Context) {
 	if h == nil {
 		return
 	}
-	if h.isClustered() {
+	if h.heir = nil; h.isClustered() {
 		h.broker.Engine.Goroutines.Go(h.followPeers)
 	}
 	h.broker.Engine.Goroutines.Go(func() {
 		defer close(h.stopped)
-		if err := h.service.Run(ctx); err != nil {
+		if err := h.JetStream().Run(ctx); err != nil {
 			h.Warn(WarnStreams, "This server runs without streams: "+err.Error())
 		}
 	})
@@ -89,7 +94,7 @@ func (h *streamHost) awaitStart() {
 	}
 	close(h.meshReady)
 	select {
-	case <-h.service.Started():
+	case <-h.JetStream().Started():
 	case <-h.stopped:
 	case <-time.After(streamsStartTimeout):
 		h.log.Warn("The streams still wait for the disk or for a peer; clients are served without them meanwhile")
@@ -123,6 +128,6 @@ func (h *streamHost) isActive() bool {
 	if h == nil {
 		return false
 	}
-	err := h.service.Err()
+	err := h.JetStream().Err()
 	return err == nil || err == jetstream.ErrStarting
 }

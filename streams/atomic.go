@@ -120,13 +120,7 @@ func (s *staging) stage(key batchKey, m *Pub, due int64) (commit bool, reason st
 	case reached(s.perStream[key.stream], limits.PerStream), reached(len(s.open)+own.batches, limits.Total):
 		return false, "", api.CodeAtomicTooMany.Err()
 	default:
-		if len(s.open) == 0 {
-			s.timer.Reset(limits.Timeout)
-		}
-		b = new(stagedBatch)
-		s.open[key] = b
-		s.perStream[key.stream]++
-		s.charge(key.stream, 1, 0)
+		b = s.begin(key)
 	}
 
 	size := len(m.Subject) + len(m.Header) + len(m.Payload)
@@ -143,11 +137,27 @@ func (s *staging) stage(key batchKey, m *Pub, due int64) (commit bool, reason st
 	case reached(len(b.pubs), limits.Msgs), s.bytes+own.bytes+size > maxStagedBytes:
 		return false, "large", api.CodeAtomicTooLarge.Err(len(b.pubs))
 	}
-	b.pubs = append(b.pubs, Pub{Subject: bytes.Clone(m.Subject), Header: bytes.Clone(m.Header), Payload: bytes.Clone(m.Payload)})
-	b.dues, b.deadline = append(b.dues, due), time.Now().Add(limits.Timeout)
-	b.bytes += size
-	s.charge(key.stream, 0, size)
+	s.keep(key.stream, b, m, due)
 	return end == "1", "", nil
+}
+
+func (s *staging) begin(key batchKey) *stagedBatch {
+	if len(s.open) == 0 {
+		s.timer.Reset(s.opts.Batch.Timeout)
+	}
+	s.open[key] = new(stagedBatch)
+	s.perStream[key.stream]++
+	s.charge(key.stream, 1, 0)
+	return s.open[key]
+}
+
+// keep appends a copy of m to a batch.
+func (s *staging) keep(st *Stream, b *stagedBatch, m *Pub, due int64) {
+	size := len(m.Subject) + len(m.Header) + len(m.Payload)
+	b.pubs = append(b.pubs, Pub{Subject: bytes.Clone(m.Subject), Header: bytes.Clone(m.Header), Payload: bytes.Clone(m.Payload)})
+	b.dues, b.deadline = append(b.dues, due), time.Now().Add(s.opts.Batch.Timeout)
+	b.bytes += size
+	s.charge(st, 0, size)
 }
 
 // drop forgets a batch, if it is open, and reports it if there is a reason.
@@ -184,5 +194,53 @@ func (s *staging) expire() {
 	}
 	if len(s.open) > 0 {
 		s.timer.Reset(next)
+	}
+}
+
+// OpenBatch is an atomic batch that waits for its commit.
+type OpenBatch struct {
+	ID   string      `state:"1"`
+	Msgs []StagedMsg `state:"2"`
+}
+
+// StagedMsg is a message of an [OpenBatch].
+type StagedMsg struct {
+	Subject []byte `state:"1"`
+	Header  []byte `state:"2"`
+	Payload []byte `state:"3"`
+	Due     int64  `state:"4"` // the first time of its schedule
+}
+
+// DetachBatches removes the open atomic batches of the stream and returns them.
+func (st *Stream) DetachBatches() (list []OpenBatch) {
+	s := st.replica.staging
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, b := range s.open {
+		if key.stream != st {
+			continue
+		}
+		batch := OpenBatch{ID: key.id}
+		for i, p := range b.pubs {
+			batch.Msgs = append(batch.Msgs, StagedMsg{p.Subject, p.Header, p.Payload, b.dues[i]})
+		}
+		list = append(list, batch)
+		s.drop(key, "")
+	}
+	return list
+}
+
+// AttachBatches continues the batches that DetachBatches has returned.
+func (st *Stream) AttachBatches(list []OpenBatch) {
+	s := st.replica.staging
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, batch := range list {
+		if key := (batchKey{st, batch.ID}); len(batch.Msgs) > 0 && s.open[key] == nil {
+			b := s.begin(key)
+			for _, m := range batch.Msgs {
+				s.keep(st, b, &Pub{Subject: m.Subject, Header: m.Header, Payload: m.Payload}, m.Due)
+			}
+		}
 	}
 }

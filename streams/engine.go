@@ -48,6 +48,9 @@ type Options struct {
 	Log   *slog.Logger
 	Now   func() time.Time // the wall clock
 	Batch BatchLimits
+	// Memory, if set, makes the engine continue a suspended one. It forgets nothing that a restart would, and begins
+	// with its timers held.
+	Memory *Memory
 	// IsShared reports whether several accounts use the engine. Each may then take only half of the room for
 	// atomic batches that the others leave. It must not block, and may be nil.
 	IsShared func() bool
@@ -146,7 +149,11 @@ func Open(opts Options) (*Engine, error) {
 		return nil, err
 	}
 	durable := e.Replica(FileGroup)
-	durable.forgetVolatile()
+	if opts.Memory != nil {
+		e.inherit(opts.Memory)
+	} else {
+		durable.forgetVolatile()
+	}
 	for _, r := range e.Replicas() {
 		r.start()
 	}

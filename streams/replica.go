@@ -34,13 +34,14 @@ type Replica struct {
 	store    *store  // nil for the local memory group, which commits at once
 	member   *member // nil for the local groups
 
-	archive   atomic.Pointer[archive] // nil while the state is not loaded
-	transits  atomic.Pointer[[]Transit]
-	busySince atomic.Pointer[time.Time] // start of the work in progress
-	crowded   atomic.Bool               // another replica has written much to the journal
-	lifetime  context.Context
-	cancel    context.CancelFunc
-	running   sync.WaitGroup
+	archive     atomic.Pointer[archive] // nil while the state is not loaded
+	transits    atomic.Pointer[[]Transit]
+	busySince   atomic.Pointer[time.Time] // start of the work in progress
+	crowded     atomic.Bool               // another replica has written much to the journal
+	holdsTimers atomic.Bool
+	lifetime    context.Context
+	cancel      context.CancelFunc
+	running     sync.WaitGroup
 
 	// Only the replica's goroutine uses the remaining fields. It is also the only writer of the state, so it
 	// reads the state's timers and configurations without the lock.
@@ -189,7 +190,7 @@ func (r *Replica) setAlarm() {
 // untilTick returns the time from the last clock reading until an entry must expire messages.
 func (r *Replica) untilTick() time.Duration {
 	due, pause := r.machine.state.NextDue(), tickInterval
-	if due == state.Never {
+	if due == state.Never || r.holdsTimers.Load() {
 		return state.Never
 	}
 	if r.queue.frugal.Load() {
@@ -202,7 +203,7 @@ func (r *Replica) untilTick() time.Duration {
 
 // untilFiring is like untilTick, for schedules. They wait while the disk is full.
 func (r *Replica) untilFiring() time.Duration {
-	if due := r.machine.state.NextSchedule(); due != state.Never && !r.queue.frugal.Load() {
+	if due := r.machine.state.NextSchedule(); due != state.Never && !r.queue.frugal.Load() && !r.holdsTimers.Load() {
 		return time.Duration(due - r.clock.wall)
 	}
 	return state.Never

@@ -158,6 +158,9 @@ func (r *Replica) Remove(ctx context.Context, id MemberID) error {
 		func(m *member) error { return m.store.group.Remove(id) })
 }
 
+// ErrNotTaken is the result of a [Replica.Transfer] after which this replica leads again.
+var ErrNotTaken = errors.New("the other replica has not taken the lead")
+
 // Transfer hands the lead to a voter as soon as that is current, or to any current voter if to is 0. It commits the
 // queued proposals first, and returns when another member leads.
 func (r *Replica) Transfer(ctx context.Context, to MemberID) error {
@@ -165,7 +168,7 @@ func (r *Replica) Transfer(ctx context.Context, to MemberID) error {
 	return r.await(ctx, func(m *member) (bool, error) {
 		switch {
 		case hasYielded && m.IsLeader():
-			return false, errors.New("the other replica has not taken the lead")
+			return false, ErrNotTaken
 		case hasYielded:
 			return m.raft.Leader != 0 && m.raft.Leader != m.id, nil
 		case to != 0 && to == m.raft.Leader:

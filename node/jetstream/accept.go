@@ -40,7 +40,7 @@ func (c *clustered) accept(ctx context.Context, from streams.NodeID, e *envelope
 	if hasRequests && !c.syncReplica(ctx, st.Replica()) {
 		return false
 	}
-	a.intake.with(func() {
+	a.intake.With(func() {
 		if taken = st.isOpen.Load() && st.IsLeader() && ctx.Err() == nil && !(hasRequests && st.isDeleting.Load()); !taken {
 			return
 		}
@@ -102,14 +102,14 @@ func (c *clustered) catchUp(a *account, e *envelope) (unreachable map[string]boo
 	unreachable, readsState := make(map[string]bool), false
 	for _, m := range e.messages {
 		readsState = readsState || m.isRequest() || m.kind == kindPull && bytes.Contains(m.payload, []byte("no_wait"))
-		if len(m.reply) > 0 && !a.intake.local.HasInterest(string(m.reply)) {
+		if len(m.reply) > 0 && !a.intake.HasInterest(string(m.reply)) {
 			unreachable[string(m.reply)] = true
 		}
 	}
 	for _, server := range []string{e.server, ""} { // the client may be on a server without streams
 		if readsState || len(unreachable) > 0 {
 			c.roundTrip(a.name, server)
-			maps.DeleteFunc(unreachable, func(reply string, _ bool) bool { return a.intake.local.HasInterest(reply) })
+			maps.DeleteFunc(unreachable, func(reply string, _ bool) bool { return a.intake.HasInterest(reply) })
 		}
 		readsState = false
 	}

@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 
 	"shoal/node/jetstream/consumer"
+	"shoal/node/jetstream/fastbatch"
+	"shoal/node/jetstream/intake"
+	"shoal/node/jetstream/pulls"
 	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
@@ -20,18 +23,20 @@ type account struct {
 	currentLimits atomic.Pointer[api.AccountLimits]
 	imports       atomic.Pointer[[]string] // patterns of the services that the account imports
 
-	intake    intake
+	intake    *intake.Intake
+	api       *intake.Listener // nil while the streams are detached; belongs to Run
+	detached  sync.Map         // has a *suspension.Stream for each name that is about to be served again
 	subjects  subjectLock
 	lanes     lanes
 	out       *pubsub.Local // sends responses and advisories
 	acks      *pubsub.Local // sends for the engine's goroutines, which must not wait behind a large response
 	publisher *streams.Publisher
-	fast      fastBatches
+	fast      *fastbatch.Batches
 	requests  requestCounts
 	consumers accountConsumers
 	transfers transfers
-	outbound  outbound // only in a cluster
-	pulls     pulls    // only in a cluster
+	outbound  outbound    // only in a cluster
+	pulls     pulls.Table // only in a cluster
 
 	mu      sync.RWMutex // guards the rest
 	streams map[string]*stream
@@ -42,7 +47,7 @@ func (s *Service) startAccount(o *pubsub.AccountOptions, limits api.AccountLimit
 	name := o.Name
 	a := &account{service: s, name: name, streams: make(map[string]*stream), copying: make(map[*stream]bool)}
 	a.configure(o, limits)
-	a.lanes.account, a.fast.account = a, a
+	a.lanes.account, a.fast = a, fastbatch.New(s.engine, batchHost{a})
 	a.publisher = s.engine.NewPublisher(a.acknowledge)
 	defer func() {
 		if err != nil {
@@ -55,10 +60,14 @@ func (s *Service) startAccount(o *pubsub.AccountOptions, limits api.AccountLimit
 	if a.acks, err = s.broker.NewLocal(pubsub.LocalOptions{Account: name}); err != nil {
 		return err
 	}
-	if err := a.intake.open(a); err != nil {
+	if err := a.openIntake(); err != nil {
 		return err
 	}
 	a.consumers.Account = s.consumers.NewAccount(name, consumerHost{a})
+	a.intake.AfterBatch(func() {
+		a.publisher.Flush()
+		a.consumers.flush()
+	})
 	s.setAccount(name, a)
 	s.mode.startAccount(a)
 	return nil
@@ -69,7 +78,7 @@ func (a *account) stop() {
 	a.service.mode.stopAccount(a)
 	a.transfers.stop()
 	a.lanes.wait()
-	a.fast.stop()
+	a.fast.Stop()
 	for _, st := range a.streamList() {
 		st.stopSources(false)
 	}

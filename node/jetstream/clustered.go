@@ -75,7 +75,12 @@ func (c *clustered) open(engine streams.Options) (_ *streams.Engine, err error) 
 	o := c.mesh.ClusterOptions()
 	o.Engine, o.Settings, o.Quiesce = engine, c.settings(c.limits()), c.quiesce
 	o.OnChange = func(account, name string) { c.changes.add(account, name) }
+	if c.heir != nil {
+		o.Predecessor = c.heir.Standing
+	}
 	c.cluster = cluster.New(o)
+	c.cluster.Handle(methodStandBy, c.acceptStandBy)
+	c.cluster.Handle(methodSucceed, c.acceptSucceed)
 	c.cluster.Handle(methodForward, c.acceptForwarded)
 	c.cluster.Handle(methodRelay, c.acceptRelayed)
 	c.cluster.Handle(methodSurvey, c.answerSurvey)

@@ -78,7 +78,7 @@ func (a *account) disown(op *wire.Op) {
 		subject, reply := string(op.Subject), string(op.Reply)
 		a.lanes.add(laneKey{kind: laneRefusals}, job{overhead + len(subject) + len(reply), func(out *outbox) {
 			// The consumer may be in another account or domain.
-			if !a.intake.local.HasInterest(subject) && !a.isImported(subject) {
+			if !a.intake.HasInterest(subject) && !a.isImported(subject) {
 				out.add(noResponders(subject, reply))
 			}
 		}})
@@ -95,7 +95,7 @@ func (a *account) pullWhenSettled(c *consumer.Consumer, reply, body []byte) bool
 	reply, body = bytes.Clone(reply), bytes.Clone(body)
 	return a.lanes.add(laneKey{laneDirect, st.Name()}, job{len(reply) + len(body), func(*outbox) {
 		st.settle()
-		a.intake.with(func() {
+		a.intake.With(func() {
 			if st.isOpen.Load() {
 				c.Pull(reply, body)
 				c.Wake()

@@ -16,7 +16,8 @@ import (
 // streamConsumers is the table of a stream's consumers. Only the stream's lane changes it.
 type streamConsumers struct {
 	isLoaded   bool
-	unreadable map[string]bool // stored consumers that could not be loaded
+	detached   []consumer.State // of the stream's predecessor, until its consumers resume
+	unreadable map[string]bool  // stored consumers that could not be loaded
 
 	mu      sync.RWMutex // guards the rest
 	byName  map[string]*consumer.Consumer
@@ -109,12 +110,17 @@ func (st *stream) startConsumers() bool {
 	if t.isLoaded && len(t.unreadable) == 0 {
 		return true
 	}
-	unreadable := make(map[string]bool)
-	for _, stored := range st.Consumers() {
+	unreadable, list, detached := make(map[string]bool), st.Consumers(), make(map[string]*consumer.State)
+	for i, state := range t.detached {
+		if detached[state.Name] = &t.detached[i]; state.Unstored != nil {
+			list = append(list, streams.Consumer{Name: state.Name})
+		}
+	}
+	for _, stored := range list {
 		if t.isLoaded && !t.unreadable[stored.Name] {
 			continue
 		}
-		if c, err := a.consumers.Load(st.Stream, stored); err == nil {
+		if c, err := a.consumers.Load(st.Stream, stored, detached[stored.Name]); err == nil {
 			t.add(c)
 		} else if unreadable[stored.Name] = true; !t.isLoaded && !errors.Is(err, streams.ErrClosed) {
 			a.service.log.Error("A consumer is kept but not served, because its stream cannot be read",

@@ -8,7 +8,8 @@
 // publishes into the engine's queue, requests into a lane per stream. So a slow disk never delays a core message.
 // The engine reports the results of each write, and their acknowledgements leave as one batch.
 //
-// Start reading at intake.go. calls.go lists the requests, and mode.go all that differs in a cluster.
+// Start reading at listen.go. calls.go lists the requests, and mode.go all that differs in a cluster. suspend.go and
+// resume.go pass the streams to a new process, and succession.go to a new leader.
 //
 // # In a cluster
 //

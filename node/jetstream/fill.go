@@ -73,7 +73,7 @@ func (f *filler) awaitLarge() error {
 		if f.ctx.Err() != nil {
 			return ErrStopped
 		}
-		if time.Since(start) > nextChunkTimeout {
+		if time.Since(start) > time.Minute {
 			return errors.New("other restores use the memory for large messages; try again later")
 		}
 	}

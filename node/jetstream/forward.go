@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"shoal/node/jetstream/consumer"
+	"shoal/node/jetstream/pulls"
+	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
 	"shoal/streams/link"
@@ -90,7 +93,11 @@ func (c *clustered) offer(a *account, leader streams.NodeID, e *envelope) (taken
 	if err != nil || len(server) == 0 {
 		return false, err
 	}
-	a.pulls.add(pullHolder{e.stream, leader, string(server)}, e.messages)
+	for _, m := range e.messages {
+		if m.kind == kindPull {
+			a.pulls.Add(pulls.Holder{Stream: e.stream, Node: leader, Server: string(server)}, m.subject, m.reply, m.payload[m.headerLen:])
+		}
+	}
 	return true, nil
 }
 
@@ -110,6 +117,11 @@ func (c *clustered) callWhile(ctx context.Context, node streams.NodeID, method s
 		}
 	}()
 	return c.cluster.Call(ctx, node, method, body)
+}
+
+// endPull makes a client repeat its pull request.
+func (a *account) endPull(reply string) {
+	a.lanes.refuse(pubsub.Message{Subject: reply, Header: statusHeader(string(consumer.LeaderChange))})
 }
 
 // abandon answers a message that a leader may have executed. It reports false if the message can be repeated.

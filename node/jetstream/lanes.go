@@ -125,6 +125,12 @@ func (l *lanes) next(key laneKey, finished []job) []job {
 	return queue[:n]
 }
 
+func (l *lanes) isIdle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.queues) == 0
+}
+
 // wait refuses further jobs, and returns when all are done.
 func (l *lanes) wait() {
 	l.mu.Lock()

@@ -3,12 +3,14 @@ package jetstream
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"shoal/node/jetstream/consumer"
 	"shoal/streams"
 	"shoal/streams/catalog"
+	"shoal/streams/cluster"
 )
 
 // handOverTimeout limits each step of a planned change of leader that a peer or the disk can delay.
@@ -16,15 +18,17 @@ const handOverTimeout = time.Second
 
 // leadership decides which streams the node may serve.
 type leadership struct {
-	mu       sync.Mutex // guards the rest; held while streams start, but never during a wait for a peer or the disk
-	accounts map[string]*account
-	quiesced map[*streams.Stream]int // counts the calls of quiesce that have not resumed
-	unserved map[string]bool         // the accounts that the log has reported as missing
+	mu         sync.Mutex // guards the rest; held while streams start, but never during a wait for a peer or the disk
+	accounts   map[string]*account
+	quiesced   map[catalog.Name]int // counts the calls of quiesce that have not resumed
+	unserved   map[string]bool      // the accounts that the log has reported as missing
+	standBys   map[catalog.Name]*standBy
+	isYielding bool // the node begins to serve no replicated stream, because it is about to be upgraded
 }
 
 func (l *leadership) init() {
-	l.accounts, l.quiesced = make(map[string]*account), make(map[*streams.Stream]int)
-	l.unserved = make(map[string]bool)
+	l.accounts, l.quiesced = make(map[string]*account), make(map[catalog.Name]int)
+	l.unserved, l.standBys = make(map[string]bool), make(map[catalog.Name]*standBy)
 }
 
 func (l *leadership) with(f func()) {
@@ -35,27 +39,37 @@ func (l *leadership) with(f func()) {
 
 func (c *clustered) startAccount(a *account) {
 	c.leadership.with(func() { c.leadership.accounts[a.name] = a })
-	a.intake.subscribeAPI()
+	a.listenToAPI()
 	for _, record := range c.cluster.List(a.name) {
 		c.changes.add(a.name, record.Config.Name)
 	}
 }
 
-func (c *clustered) stopAccount(a *account) {
+func (c *clustered) suspendAccount(a *account) {
 	c.leadership.with(func() { delete(c.leadership.accounts, a.name) })
+}
+
+func (c *clustered) stopAccount(a *account) {
+	c.suspendAccount(a)
 	for _, st := range a.streamList() {
-		st.withdraw()
+		st.listener().Withdraw()
 	}
 	ctx, cancel := context.WithTimeout(c.finishing, routeTimeout)
 	defer cancel()
-	c.mesh.RoundTrip(ctx, a.name, "") // takes the publishes that are on their way
-	a.intake.close()
+	if a.api != nil { // otherwise the routes belong to a new process
+		c.mesh.RoundTrip(ctx, a.name, "") // takes the publishes that are on their way
+	}
+	a.intake.Close()
 	for _, st := range a.streamList() {
 		if st.shut(); st.isReplicated() {
 			st.schedule(func() { st.stop(consumer.LeaderChange) })
 		}
 	}
 	a.outbound.stop()
+}
+
+func nameOf(s *streams.Stream) catalog.Name {
+	return catalog.Name{Account: s.Account(), Stream: s.Name()}
 }
 
 // ledHandle returns the handle of a stream if this node is its leader, or else nil.
@@ -79,7 +93,7 @@ func (c *clustered) compareHandles(names map[catalog.Name]bool) (gained []*strea
 				c.log.Warn(unservedText(name.Account))
 			}
 		}
-		if a == nil || l.quiesced[handle] > 0 {
+		if a == nil || l.quiesced[name] > 0 {
 			continue
 		}
 		if st := a.stream(name.Stream); st != nil && st.Stream == handle {
@@ -103,8 +117,9 @@ func (c *clustered) lead(handles []*streams.Stream) {
 	defer l.mu.Unlock()
 	var list []*stream
 	for _, handle := range handles {
-		if a := l.accounts[handle.Account()]; a != nil && l.quiesced[handle] == 0 && c.ledHandle(a.name, handle.Name()) == handle {
+		if a := l.accounts[handle.Account()]; a != nil && l.quiesced[nameOf(handle)] == 0 && c.ledHandle(a.name, handle.Name()) == handle && c.endStandBy(a, handle) {
 			st := &stream{Stream: handle, account: a, loaded: make(chan struct{}), since: time.Now()}
+			st.attach()
 			a.setStream(st)
 			st.listen(st.visibleSubjects())
 			list = append(list, st)
@@ -114,6 +129,7 @@ func (c *clustered) lead(handles []*streams.Stream) {
 		st.schedule(func() {
 			c.refresh(st)
 			st.open()
+			st.resumeConsumers()
 			close(st.loaded)
 			c.adviseElected(st)
 		})
@@ -144,7 +160,7 @@ func (c *clustered) refresh(st *stream) {
 // release ends the subscriptions of a stream at once, and its consumers and sources when its lane gets to it.
 func (c *clustered) release(st *stream) {
 	st.shut()
-	st.stopListening()
+	st.listener().Close()
 	st.schedule(func() {
 		if !c.isListed(st) && c.syncCatalog() == nil && !c.isListed(st) {
 			st.stop(consumer.Deleted)
@@ -156,12 +172,18 @@ func (c *clustered) release(st *stream) {
 }
 
 // quiesce stops serving streams without losing a message or a response, until resume is called.
-func (c *clustered) quiesce(ctx context.Context, handles []*streams.Stream) (resume func()) {
+func (c *clustered) quiesce(ctx context.Context, handles []*streams.Stream, next cluster.Successor) (resume func()) {
 	l := &c.leadership
+	poll(ctx, func() (isServed bool) { // the node may have only just got the lead
+		l.with(func() {
+			isServed = !slices.ContainsFunc(handles, func(h *streams.Stream) bool { return l.standBys[nameOf(h)] != nil })
+		})
+		return isServed
+	})
 	var served []*stream
 	l.with(func() {
 		for _, handle := range handles {
-			l.quiesced[handle]++
+			l.quiesced[nameOf(handle)]++
 			if a := l.accounts[handle.Account()]; a != nil {
 				if st := a.stream(handle.Name()); st != nil && st.Stream == handle {
 					served = append(served, st)
@@ -169,49 +191,23 @@ func (c *clustered) quiesce(ctx context.Context, handles []*streams.Stream) (res
 			}
 		}
 	})
+	s := &succession{clustered: c, Successor: next, served: served, term: handles[0].Replica().Status().Term}
 	if len(served) > 0 {
-		c.handOver(ctx, served)
+		s.begin(ctx)
 	}
 	return sync.OnceFunc(func() {
+		if len(served) > 0 && next.Node != 0 {
+			s.finish()
+		}
 		l.with(func() {
 			for _, handle := range handles {
-				if l.quiesced[handle]--; l.quiesced[handle] == 0 {
-					delete(l.quiesced, handle)
+				if l.quiesced[nameOf(handle)]--; l.quiesced[nameOf(handle)] == 0 {
+					delete(l.quiesced, nameOf(handle))
 				}
 				c.changes.add(handle.Account(), handle.Name())
 			}
 		})
 	})
-}
-
-// handOver stops the consumers first. Their messages wait for the next leader, while publishes get status 503.
-func (c *clustered) handOver(ctx context.Context, served []*stream) {
-	step := func(f func(context.Context)) {
-		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
-		defer cancel()
-		f(ctx)
-	}
-	step(func(ctx context.Context) {
-		awaitEach(ctx, served, func(st *stream, done func()) {
-			st.shut()
-			st.schedule(func() {
-				st.storeConsumers() // if that fails, clients create their memory consumers again
-				st.stop(consumer.LeaderChange)
-				done()
-			})
-		})
-	})
-	for _, st := range served {
-		st.withdraw()
-	}
-	step(func(ctx context.Context) { c.mesh.RoundTrip(ctx, "", "") })
-	awaitEach(ctx, served, func(st *stream, done func()) {
-		st.stopListening()
-		st.schedule(func() { st.Barrier(func(streams.Result) { done() }) })
-	})
-	for _, st := range served {
-		st.account.removeStream(st)
-	}
 }
 
 // awaitEach calls begin for all streams, and waits until all are done or ctx ends.

@@ -1,12 +1,29 @@
 package jetstream
 
-import "sync"
+import (
+	"shoal/node/jetstream/consumer"
+	"shoal/node/jetstream/intake"
+	"shoal/wire"
+)
 
-// subscriptions holds the subscriptions of a stream to its subjects.
-type subscriptions struct {
-	mu      sync.Mutex        // guards the rest; never taken in the intake
-	sids    map[string]string // by subject
-	stopped bool
+// listenToAPI takes requests and acknowledgements from now on.
+func (a *account) listenToAPI() {
+	a.api = a.intake.Listener(intake.API)
+	a.api.Serve(func(op *wire.Op) {
+		if !a.takeForConsumer(op) {
+			a.takeRequest(op)
+		}
+	})
+	a.api.Subscribe([]string{consumer.AckPrefix + ">", consumer.FlowPrefix + ">", apiPrefix + ">"}, a.service.mode.queue())
+}
+
+// listener returns the subscriptions of the stream. The first call takes over those that have waited for it.
+func (st *stream) listener() *intake.Listener {
+	st.listening.Do(func() {
+		st.subscriptions = st.account.intake.Listener(st.Name())
+		st.subscriptions.Serve(st.publish)
+	})
+	return st.subscriptions
 }
 
 // visibleSubjects returns the subjects of the stream, or none during its restore.
@@ -17,45 +34,8 @@ func (st *stream) visibleSubjects() []string {
 	return nil
 }
 
-// listen subscribes to exactly the given subjects. It unsubscribes first, so that no message is stored twice.
-func (st *stream) listen(list []string) {
-	s := &st.subscriptions
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stopped {
-		list = nil
-	}
-	sids := make(map[string]string, len(list))
-	for _, subject := range list {
-		sids[subject] = s.sids[subject]
-	}
-	for subject, sid := range s.sids {
-		if sids[subject] == "" {
-			st.account.intake.unsubscribe(sid)
-		}
-	}
-	for subject, sid := range sids {
-		if sid == "" {
-			sids[subject] = st.account.intake.subscribe(subject, "", st)
-		}
-	}
-	s.sids = sids
-}
-
-// withdraw tells other servers to send no further publishes. Those that are on their way are still taken.
-func (st *stream) withdraw() {
-	s := &st.subscriptions
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, sid := range s.sids {
-		st.account.intake.local.Withdraw(sid)
-	}
-}
-
-// stopListening ends all subscriptions for good. When it returns, the last publish is in the engine's queue.
-func (st *stream) stopListening() {
-	st.subscriptions.mu.Lock()
-	st.subscriptions.stopped = true
-	st.subscriptions.mu.Unlock()
-	st.listen(nil)
+// listen subscribes to exactly the given subjects.
+func (st *stream) listen(subjects []string) {
+	st.listener().Subscribe(subjects, "")
+	st.listener().Settle()
 }

@@ -1,14 +1,18 @@
 package jetstream
 
 import (
+	"context"
+
 	"shoal/streams"
 	"shoal/streams/api"
+	"shoal/streams/cluster"
 	"shoal/wire"
 )
 
 // mode is what differs between a [single] node and a [clustered] one.
 type mode interface {
 	lifecycle
+	upgrader
 	directory
 	dispatcher
 }
@@ -24,6 +28,17 @@ type lifecycle interface {
 	// startAccount subscribes to the API and serves the streams. stopAccount takes no further message.
 	startAccount(*account)
 	stopAccount(*account)
+}
+
+// upgrader is called by Run around a suspension.
+type upgrader interface {
+	// yield leaves the node only the streams that no other one can serve. resume undoes it, even after an error.
+	yield(context.Context) error
+	resume()
+	// suspendAccount starts no further stream until the next startAccount.
+	suspendAccount(*account)
+	// awaitStreams waits for the streams that startAccount serves in the background.
+	awaitStreams(*cluster.Standing)
 }
 
 // directory knows and changes the streams of an account, wherever they are stored.

@@ -59,6 +59,12 @@ func (o *outbound) next(stream string, finished int) (batch []message, size int)
 	return queue[:n:n], size
 }
 
+func (o *outbound) isIdle() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.queues) == 0
+}
+
 // stop refuses further messages, and returns when all are delivered or answered.
 func (o *outbound) stop() {
 	o.mu.Lock()

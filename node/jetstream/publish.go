@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"shoal/node/jetstream/fastbatch"
 	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
@@ -24,8 +25,8 @@ func (st *stream) publish(op *wire.Op) {
 		defer st.unacked.Add(1) // only once the message is queued, so that a barrier comes after it
 	}
 	var err *api.Error
-	if bytes.HasSuffix(p.Reply, []byte(fastSuffix)) {
-		err = st.account.fast.publish(st, &p)
+	if bytes.HasSuffix(p.Reply, []byte(fastbatch.Suffix)) {
+		err = st.account.fast.Publish(st.Stream, &p)
 	} else {
 		err = st.account.publisher.Add(st.Stream, &p)
 	}

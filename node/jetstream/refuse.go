@@ -4,9 +4,21 @@ import (
 	"cmp"
 	"strings"
 
+	"shoal/node/jetstream/intake"
 	"shoal/node/pubsub"
 	"shoal/streams/api"
 )
+
+// refuseOthers calls refuseIn for the accounts that neither have streams nor import the API.
+func (s *Service) refuseOthers() {
+	all, system := s.host.Accounts()
+	enabled, refused := s.options().accountLimits(all, system), map[string]bool{system: true}
+	for _, a := range withGlobal(all) {
+		_, ok := enabled[a.Name]
+		refused[a.Name] = !ok && !api.Overlap(importedServices(&a), apiPrefix+">")
+	}
+	s.refuseIn(refused, system)
+}
 
 // refuseIn answers API requests in the given accounts, and in no others, with the error that they have no streams.
 // The system account has calls of its own.
@@ -31,7 +43,7 @@ func (s *Service) refuseIn(accounts map[string]bool, system string) {
 			if name == system && (api.Header(m.Header, headerRequestInfo) != nil || s.takeSystemCall(l, m)) {
 				return
 			}
-			if m.Reply != "" && !isAPISubject([]byte(m.Reply)) {
+			if m.Reply != "" && !intake.IsAPISubject([]byte(m.Reply)) {
 				s.send(l, refusal(m))
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"shoal/node/jetstream/suspension"
 	"shoal/node/pubsub"
 	"shoal/streams/api"
 	"shoal/wire"
@@ -173,6 +174,15 @@ type requestCounts struct{ total, errors atomic.Uint64 }
 
 func (c *requestCounts) stats() api.APIStats {
 	return api.APIStats{Level: api.Level, Total: c.total.Load(), Errors: c.errors.Load()}
+}
+
+func (c *requestCounts) export() suspension.Counts {
+	return suspension.Counts{Total: c.total.Load(), Errors: c.errors.Load()}
+}
+
+func (c *requestCounts) restore(from suspension.Counts) {
+	c.total.Store(from.Total)
+	c.errors.Store(from.Errors)
 }
 
 func (r *request) count(failed bool) {

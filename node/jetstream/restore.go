@@ -3,18 +3,12 @@ package jetstream
 import (
 	"context"
 	"crypto/rand"
-	"errors"
-	"io"
 	"time"
 
+	"shoal/node/jetstream/chunks"
 	"shoal/node/pubsub"
 	"shoal/streams/api"
 	"shoal/streams/backup"
-)
-
-const (
-	firstChunkTimeout = 5 * time.Second
-	nextChunkTimeout  = time.Minute // an import may have to wait for its origin
 )
 
 // maxRestores limits the restores of all accounts. Each has up to about 16 MiB of buffers, besides a large entry.
@@ -75,8 +69,8 @@ func (st *stream) startRestore(r *request, config *api.StreamConfig) *api.Error 
 // restore answers the request and receives the archive. Clients see the stream only when it is complete.
 func (st *stream) restore(ctx context.Context, local *pubsub.Local, r *request, config *api.StreamConfig) {
 	start, subject := time.Now().UTC(), "$JS.SNAPSHOT.RESTORE."+st.Name()+"."+rand.Text()
-	in := &chunkReceiver{ctx: ctx, local: local, chunks: make(chan *pubsub.Message)}
-	if _, err := local.Subscribe(pubsub.LocalSubscription{Subject: subject, Handle: in.take}); err != nil {
+	in := chunks.NewReceiver(ctx, local)
+	if _, err := local.Subscribe(pubsub.LocalSubscription{Subject: subject, Handle: in.Take}); err != nil {
 		st.abandonRestore(err)
 		r.respond(nil, api.CodeRestoreSubscribeFailed.Err(subject, err))
 		return
@@ -95,10 +89,10 @@ func (st *stream) restore(ctx context.Context, local *pubsub.Local, r *request, 
 		st.abandonRestore(err)
 		failure = api.CodeRestoreFailed.Err(err)
 	}
-	if in.reply != "" {
-		st.account.service.send(local, pubsub.Message{Subject: in.reply, Payload: (&call{response: "stream_create"}).encode(info, failure)})
+	if in.Reply() != "" {
+		st.account.service.send(local, pubsub.Message{Subject: in.Reply(), Payload: (&call{response: "stream_create"}).encode(info, failure)})
 	}
-	r.adviseTransfer("RESTORE_COMPLETE", "restore_complete", map[string]any{"start": start, "end": time.Now().UTC(), "bytes": in.size})
+	r.adviseTransfer("RESTORE_COMPLETE", "restore_complete", map[string]any{"start": start, "end": time.Now().UTC(), "bytes": in.Size()})
 }
 
 // completeRestore gives the stream its real configuration and starts it, in its lane.
@@ -125,61 +119,5 @@ func (st *stream) abandonRestore(reason error) {
 	defer st.isFilling.Store(false)
 	if err := st.account.service.mode.remove(st); err != nil {
 		log.Error("Cannot delete the partial copy of a stream", "error", err)
-	}
-}
-
-// chunkReceiver reads the chunks of an archive. It answers a chunk when it needs the next one, so that a failure
-// always has a request to answer.
-type chunkReceiver struct {
-	ctx    context.Context
-	local  *pubsub.Local
-	chunks chan *pubsub.Message
-	unread []byte
-	reply  string // of the current chunk
-	size   int64
-	err    error // io.EOF after the empty chunk
-}
-
-func (c *chunkReceiver) take(m *pubsub.Message) {
-	select {
-	case c.chunks <- m:
-	case <-c.ctx.Done():
-	}
-}
-
-func (c *chunkReceiver) Read(b []byte) (int, error) {
-	if len(c.unread) == 0 && c.err == nil {
-		c.err = c.next()
-	}
-	if c.err != nil {
-		return 0, c.err
-	}
-	n := copy(b, c.unread)
-	c.unread = c.unread[n:]
-	return n, nil
-}
-
-func (c *chunkReceiver) next() error {
-	timeout := firstChunkTimeout
-	if c.size > 0 {
-		if _, err := c.local.Publish(pubsub.Message{Subject: c.reply}); err != nil {
-			return errors.New("a chunk has no valid reply subject")
-		}
-		c.reply, timeout = "", nextChunkTimeout
-	}
-	select {
-	case m := <-c.chunks:
-		if isAPISubject([]byte(m.Reply)) {
-			return errors.New("the reply subject of a chunk addresses the API")
-		}
-		if c.unread, c.reply = m.Payload, m.Reply; len(c.unread) == 0 {
-			return io.EOF
-		}
-		c.size += int64(len(c.unread))
-		return nil
-	case <-c.ctx.Done():
-		return ErrStopped
-	case <-time.After(timeout):
-		return errors.New("the client has stopped sending")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"shoal/node/jetstream/consumer"
+	"shoal/node/jetstream/suspension"
 	"shoal/node/pubsub"
 	"shoal/streams"
 	"shoal/streams/api"
@@ -56,14 +57,17 @@ type Service struct {
 	opts   atomic.Pointer[Options]
 	mode   mode
 
-	engine     *streams.Engine // set before isOpen
-	isOpen     atomic.Bool
-	diskSize   atomic.Int64 // the default of MaxStorage
-	started    chan struct{}
-	reloads    chan chan struct{} // holds a reload that Run has not begun; Run closes the element when done
-	systemJobs chan func()        // for Run
-	running    context.Context    // its cause is the reason for the stop
-	stop       context.CancelCauseFunc
+	engine      *streams.Engine // set before isOpen
+	isOpen      atomic.Bool
+	diskSize    atomic.Int64 // the default of MaxStorage
+	started     chan struct{}
+	reloads     chan chan struct{} // holds a reload that Run has not begun; Run closes the element when done
+	systemJobs  chan func()        // for Run
+	suspensions chan func()        // for Run
+	isSuspended atomic.Bool
+	heir        *suspension.Heir // nil unless Run is to continue another process
+	running     context.Context  // its cause is the reason for the stop
+	stop        context.CancelCauseFunc
 
 	// Only Run changes the accounts. It replaces the map.
 	accounts atomic.Pointer[map[string]*account]
@@ -87,16 +91,28 @@ func New(broker *pubsub.Broker, host Host, o Options) (*Service, error) {
 	if err := o.Validate(host.Accounts()); err != nil {
 		return nil, err
 	}
+	return newService(broker, host, o), nil
+}
+
+// Stopped returns a stopped service with the same options. It refers to no stream.
+func (s *Service) Stopped() *Service {
+	stopped := newService(s.broker, s.host, *s.options())
+	stopped.Stop(ErrStopped)
+	return stopped
+}
+
+func newService(broker *pubsub.Broker, host Host, o Options) *Service {
 	s := &Service{
-		broker:     broker,
-		host:       host,
-		log:        host.Logger(),
-		reporter:   reporter{jobs: make(chan func())},
-		started:    make(chan struct{}),
-		reloads:    make(chan chan struct{}, 1),
-		systemJobs: make(chan func(), maxSystemCalls),
-		dropped:    droppedRequests{some: make(chan struct{}, 1)},
-		refusers:   make(map[string]*pubsub.Local),
+		broker:      broker,
+		host:        host,
+		log:         host.Logger(),
+		reporter:    reporter{jobs: make(chan func())},
+		started:     make(chan struct{}),
+		reloads:     make(chan chan struct{}, 1),
+		systemJobs:  make(chan func(), maxSystemCalls),
+		suspensions: make(chan func()),
+		dropped:     droppedRequests{some: make(chan struct{}, 1)},
+		refusers:    make(map[string]*pubsub.Local),
 	}
 	s.running, s.stop = context.WithCancelCause(context.Background())
 	s.opts.Store(o.withDefaults())
@@ -105,7 +121,7 @@ func New(broker *pubsub.Broker, host Host, o Options) (*Service, error) {
 	if mesh := host.Mesh(); mesh != nil {
 		s.mode = newClustered(s, mesh)
 	}
-	return s, nil
+	return s
 }
 
 // Run opens the store and serves it until ctx ends, the store fails or [Service.Stop] is called. It acknowledges
@@ -113,6 +129,7 @@ func New(broker *pubsub.Broker, host Host, o Options) (*Service, error) {
 func (s *Service) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { s.Stop(ErrStopped) })()
 	err := s.run()
+	s.Abandon()
 	s.Stop(err)
 	if cause := s.Err(); cause != ErrStopped {
 		return cause
@@ -136,6 +153,7 @@ func (s *Service) run() (err error) {
 	}
 	s.engine, err = s.mode.open(streams.Options{
 		FS:               fs,
+		Memory:           cmp.Or(s.heir, new(suspension.Heir)).Memory,
 		Log:              s.log,
 		Batch:            o.batchLimits(),
 		IsShared:         s.isShared,
@@ -162,12 +180,19 @@ func (s *Service) run() (err error) {
 	return err
 }
 
-func (s *Service) openDir(storeDir string) (*disk.Dir, error) {
+func streamsDir(storeDir string) string { return filepath.Join(storeDir, "streams") }
+
+func (s *Service) openDir(storeDir string) (dir *disk.Dir, err error) {
 	foreign := filepath.Join(storeDir, "jetstream")
 	if entries, _ := os.ReadDir(foreign); len(entries) > 0 {
 		s.log.Warn(foreign + " holds streams of nats-server, which shoal neither reads nor changes; copy them with shoal stream import")
 	}
-	dir, err := disk.Open(filepath.Join(storeDir, "streams"))
+	ctx, cancel := context.WithTimeout(s.running, lockTimeout)
+	defer cancel()
+	poll(ctx, func() bool {
+		dir, err = disk.Open(streamsDir(storeDir))
+		return s.heir == nil || !errors.Is(err, disk.ErrLocked)
+	})
 	if err != nil && !errors.Is(err, disk.ErrLocked) {
 		err = fmt.Errorf("%w; set --store_dir to a directory that this user can write", err)
 	}
@@ -187,22 +212,29 @@ func (s *Service) serve() error {
 	background.Go(func() { s.reporter.run(s.running.Done()) })
 	background.Go(s.adviseDropped)
 	background.Go(s.mode.run)
+	if h := s.heir; h != nil {
+		s.dropHeir()
+		s.resume(h.Standing)
+		s.log.Info("Streams go on after the upgrade", "pause", time.Since(h.Since).Round(100*time.Microsecond))
+	}
 	close(s.started)
-	for {
+	for s.running.Err() == nil {
 		select {
 		case done := <-s.reloads:
 			s.configure()
 			close(done)
 		case job := <-s.systemJobs:
 			job()
+		case job := <-s.suspensions:
+			job()
 		case <-s.running.Done():
-			s.refuseIn(nil, "")
-			for _, a := range s.accountList() {
-				a.stop()
-			}
-			return nil
 		}
 	}
+	s.refuseIn(nil, "")
+	for _, a := range s.accountList() {
+		a.stop()
+	}
+	return nil
 }
 
 // limits returns the arguments of [lifecycle.setLimits].
@@ -217,7 +249,7 @@ func (s *Service) limits() (maxMemory, maxStorage int64, accounts map[string]api
 
 // configure applies the options: it sets the limits, and starts and stops accounts.
 func (s *Service) configure() {
-	all, system := s.host.Accounts()
+	all, _ := s.host.Accounts()
 	maxMemory, maxStorage, enabled := s.limits()
 	s.mode.setLimits(maxMemory, maxStorage, enabled)
 	isPaused := s.checkConflicts()
@@ -232,12 +264,7 @@ func (s *Service) configure() {
 		s.refuseIn(nil, "")
 		return
 	}
-	refused := map[string]bool{system: true}
-	for _, a := range withGlobal(all) {
-		_, ok := enabled[a.Name]
-		refused[a.Name] = !ok && !api.Overlap(importedServices(&a), apiPrefix+">")
-	}
-	s.refuseIn(refused, system)
+	s.refuseOthers()
 	for _, configured := range withGlobal(all) {
 		name := configured.Name
 		limits, ok := enabled[name]

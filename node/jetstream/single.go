@@ -2,10 +2,12 @@ package jetstream
 
 import (
 	"cmp"
+	"context"
 
 	"shoal/node/jetstream/consumer"
 	"shoal/streams"
 	"shoal/streams/api"
+	"shoal/streams/cluster"
 	"shoal/wire"
 )
 
@@ -31,15 +33,16 @@ func (s single) startAccount(a *account) {
 			s.serveStream(st)
 		}
 	}
-	a.intake.subscribeAPI()
+	a.listenToAPI()
 	for _, st := range a.streamList() {
 		st.updateSources() // they make requests
 	}
 }
 
-func (single) stopAccount(a *account) { a.intake.close() }
+func (single) stopAccount(a *account) { a.intake.Close() }
 
 func (single) serveStream(st *stream) {
+	st.attach()
 	st.startConsumers()
 	st.isOpen.Store(true)
 	st.account.setStream(st)
@@ -59,7 +62,7 @@ func (single) remove(st *stream) *api.Error {
 		st.listen(st.visibleSubjects())
 		return result.Err
 	}
-	if st.account.removeStream(st) {
+	if st.listener().Close(); st.account.removeStream(st) {
 		st.account.reconnectFollowers(st.Name())
 		st.stop(consumer.Deleted)
 	}
@@ -120,3 +123,8 @@ func (single) queue() string                                        { return "" 
 func (single) forward(*account, string, messageKind, *wire.Op) bool { return false }
 func (s single) systemCalls() []systemCall                          { return []systemCall{s.purgeCall()} }
 func (single) awaitInterest(string)                                 {}
+
+func (single) yield(context.Context) error    { return nil }
+func (single) resume()                        {}
+func (single) suspendAccount(*account)        {}
+func (single) awaitStreams(*cluster.Standing) {}

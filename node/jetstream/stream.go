@@ -1,10 +1,12 @@
 package jetstream
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"shoal/node/jetstream/consumer"
+	"shoal/node/jetstream/intake"
 	"shoal/streams"
 	"shoal/streams/api"
 )
@@ -14,7 +16,8 @@ import (
 type stream struct {
 	*streams.Stream
 	account       *account
-	subscriptions subscriptions
+	listening     sync.Once // sets subscriptions
+	subscriptions *intake.Listener
 
 	// In a cluster, a stream is served for one leadership. It takes publishes at once, and other messages while it is
 	// open. isOpen and isShut change only in the intake.
@@ -34,11 +37,11 @@ type stream struct {
 }
 
 // open lets requests and acknowledgements in, unless the stream is shut.
-func (st *stream) open() { st.account.intake.with(func() { st.isOpen.Store(!st.isShut.Load()) }) }
+func (st *stream) open() { st.account.intake.With(func() { st.isOpen.Store(!st.isShut.Load()) }) }
 
 // shut lets no further request or acknowledgement in. The earlier ones are in their queues.
 func (st *stream) shut() {
-	st.account.intake.with(func() {
+	st.account.intake.With(func() {
 		st.isShut.Store(true)
 		st.isOpen.Store(false)
 	})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"shoal/node/jetstream/intake"
 	"shoal/node/pubsub"
 	"shoal/streams/api"
 	"shoal/subjects"
@@ -28,12 +29,16 @@ func (s *Service) takeSystemCall(l *pubsub.Local, m *pubsub.Message) bool {
 		return false
 	}
 	respond := func(result any, err *api.Error) {
-		if m.Reply != "" && !isAPISubject([]byte(m.Reply)) {
+		if m.Reply != "" && !intake.IsAPISubject([]byte(m.Reply)) {
 			s.send(l, pubsub.Message{Subject: m.Reply, Payload: (&call{response: list[i].response}).encode(result, err)})
 		}
 	}
 	if err := checkLevel(m.Header); err != nil {
 		respond(nil, err)
+		return true
+	}
+	if s.isSuspended.Load() {
+		respond(nil, api.CodeUnavailable.Err())
 		return true
 	}
 	select {

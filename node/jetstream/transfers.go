@@ -16,7 +16,7 @@ type transfers struct {
 	workers sync.WaitGroup
 
 	mu      sync.Mutex // guards the rest
-	running map[*pubsub.Local]context.CancelFunc
+	running map[*pubsub.Local]context.CancelCauseFunc
 	stopped bool
 }
 
@@ -36,13 +36,13 @@ func (a *account) startTransfer(run func(context.Context, *pubsub.Local)) *api.E
 		return api.CodeUnavailable.Err()
 	}
 	if t.running == nil {
-		t.running = make(map[*pubsub.Local]context.CancelFunc)
+		t.running = make(map[*pubsub.Local]context.CancelCauseFunc)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancelCause(context.Background())
 	t.running[local] = cancel
 	t.workers.Go(func() {
 		run(ctx, local)
-		cancel()
+		cancel(ErrStopped)
 		local.Close()
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -51,12 +51,18 @@ func (a *account) startTransfer(run func(context.Context, *pubsub.Local)) *api.E
 	return nil
 }
 
+func (t *transfers) count() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.running)
+}
+
 // stop aborts all transfers and waits for them.
 func (t *transfers) stop() {
 	t.mu.Lock()
 	t.stopped = true
 	for _, cancel := range t.running {
-		cancel()
+		cancel(ErrStopped)
 	}
 	t.mu.Unlock()
 	t.workers.Wait()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"shoal/node/jetstream/pulls"
 	"shoal/streams"
 	"shoal/streams/catalog"
 )
@@ -34,6 +35,7 @@ func (c *clustered) watch() {
 	var catalogLeader streams.NodeID
 	for n := 0; await(c.running, ticker.C); n++ {
 		c.checkTwin()
+		c.checkStandBys()
 		c.checkQuorums()
 		c.probeSilentLeaders()
 		if leader := c.cluster.CatalogLeader(); leader != catalogLeader {
@@ -48,7 +50,11 @@ func (c *clustered) watch() {
 			}
 		}
 		for _, a := range *c.accounts.Load() {
-			c.checkPulls(a, heard, n%64 == 0)
+			a.pulls.Check(func(h pulls.Holder) pulls.Condition {
+				at, leader := heard[h.Server], c.cluster.Leader(a.name, h.Stream)
+				isSuspect := time.Since(at) > suspectTimeout && !c.cluster.IsUpgrading(h.Node)
+				return pulls.Condition{Heard: at, IsDeposed: leader != 0 && leader != h.Node, IsSuspect: isSuspect}
+			}, a.endPull, n%64 == 0)
 		}
 		if n%8 == 0 {
 			for key := range c.needsRefresh.Range {
@@ -102,12 +108,12 @@ func (c *clustered) probeSilentLeaders() {
 	}
 }
 
-// wasHeard reports whether another node has given a sign of life recently.
+// wasHeard reports whether another node has given a sign of life recently, or pauses for an upgrade.
 func (c *clustered) wasHeard(node streams.NodeID, within time.Duration) bool {
 	for _, p := range c.cluster.Hub().Peers() {
 		if p.Node == node && p.Err == nil && time.Since(p.Heard) < within {
 			return true
 		}
 	}
-	return false
+	return c.cluster.IsUpgrading(node)
 }

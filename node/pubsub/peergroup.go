@@ -8,7 +8,7 @@ import (
 
 // resolveQueue fills in a queue group of an entry.
 func (c *cache) resolveQueue(e *entry, subject []byte, found *subjects.Group[*subscription], admitted bool) {
-	if found.Name == EntryQueue && c.resolveEntry(e, subject, found.Members, admitted) {
+	if isSticky(found.Name) && c.resolveEntry(e, subject, found.Members, admitted) {
 		return
 	}
 	q := queueGroup{name: found.Name}

@@ -47,10 +47,10 @@ func (p *publisher) chooseMembers(e *entry, op *wire.Op) {
 			if q := e.queue(string(name)); q != nil {
 				g = q.pick()
 			}
-			if g == nil {
-				p.unserved = append(p.unserved, name)
-			} else {
+			if g != nil {
 				p.chosen = append(p.chosen, g)
+			} else if !isHandOverQueue(string(name)) {
+				p.unserved = append(p.unserved, name)
 			}
 		}
 		p.picks = p.chosen
@@ -100,7 +100,7 @@ func (p *publisher) addQueueName(member *group) {
 // reached their limit.
 func (q *queueGroup) pick() *group {
 	if q.remote {
-		if q.name == EntryQueue {
+		if isSticky(q.name) {
 			return q.pickOldest()
 		}
 		return q.pickWeighted()

@@ -18,6 +18,7 @@ const (
 	methodSettle   = "cluster.settle"
 	methodStepDown = "cluster.stepdown"
 	methodUsage    = "cluster.usage"
+	methodPause    = "cluster.pause"
 )
 
 // outcome is the response to a call between nodes.

@@ -42,7 +42,15 @@ type Options struct {
 	// OnChange, if set, reports that the result of Stream or Lookup may have changed. It must not block.
 	OnChange func(account, name string)
 	// Quiesce, if set, is called before streams lose their leader by plan. It lets the publishes under way arrive.
-	Quiesce func(context.Context, []*streams.Stream) (resume func())
+	Quiesce func(context.Context, []*streams.Stream, Successor) (resume func())
+	// Predecessor, if set, makes the node continue a paused one in another process. It is paused until [Cluster.Resume].
+	Predecessor *Standing
+}
+
+// Successor describes a planned change of leader. It is zero if a stream moves to another group.
+type Successor struct {
+	Node    NodeID
+	IsQuiet bool // it is for an upgrade or for balance, so clients should not notice it
 }
 
 // Settings are the options that a reload can change. UniqueTag, ReplaceAfter and Accounts should be the same on
@@ -73,6 +81,7 @@ type Cluster struct {
 	engine   atomic.Pointer[streams.Engine]
 	waiting  atomic.Pointer[error] // why the node is not a member yet
 	draining atomic.Bool
+	upgrade  upgrade
 
 	ctx     context.Context // ends at Close
 	cancel  context.CancelFunc
@@ -104,12 +113,18 @@ func New(o Options) *Cluster {
 	c.peers.init()
 	c.governor.turn = newTurn()
 	c.Configure(o.Settings)
-	c.hub = link.New(link.Options{Name: o.Name, Dial: o.Dial, Receive: c.receive, OnChange: c.peers.linksChanged.Wake, Log: c.log})
+	if p := o.Predecessor; p != nil {
+		c.draining.Store(p.Draining)
+		c.upgrade.yielding.Store(true)
+		c.upgrade.paused.Store(true)
+	}
+	c.hub = link.New(link.Options{Name: o.Name, Dial: o.Dial, Receive: c.receive, OnChange: c.peers.linksChanged.Wake, Eager: o.Predecessor != nil, Log: c.log})
 	c.handle(methodEngine, func(_ context.Context, _ NodeID, body []byte) ([]byte, error) { return c.Engine().Answer(body) })
 	c.handle(methodChange, serve(c.serveChange))
 	c.handle(methodSettle, serve(c.serveSettle))
 	c.handle(methodStepDown, serve(c.serveStepDown))
 	c.handle(methodUsage, serve(c.serveUsage))
+	c.handle(methodPause, c.servePause)
 	c.hub.HandleOpen(methodJoin, serve(c.serveJoin))
 	c.hub.HandleOpen(methodStatus, c.serveStatus)
 	c.mover = newMover(c)
@@ -147,7 +162,7 @@ func (c *Cluster) Open(ctx context.Context) error {
 	c.repeat(&c.follower.news, time.Second, func() { c.refresh(c.ctx) })
 	c.repeat(&c.replicasChanged, tickInterval, c.publishStatus)
 	c.repeat(&c.replicasChanged, time.Minute, (&scanner{Cluster: c}).step)
-	c.repeat(&c.topologyChanged, tickInterval, (&former{Cluster: c}).step)
+	c.repeat(&c.topologyChanged, tickInterval, (&former{Cluster: c, hasJoined: c.opts.Predecessor != nil}).step)
 	c.repeat(&c.topologyChanged, time.Second, c.hostGroups)
 	c.repeat(&c.topologyChanged, time.Second, c.govern)
 	c.repeat(new(event), tickInterval, (&limiter{Cluster: c}).step)
@@ -199,11 +214,6 @@ func (c *Cluster) SetServers(ids []string) { c.hub.SetServers(ids) }
 
 // Accept takes over a connection that a server has dialed.
 func (c *Cluster) Accept(nc net.Conn, server string) { c.hub.Accept(nc, server) }
-
-// Call is [link.Hub.Call].
-func (c *Cluster) Call(ctx context.Context, node NodeID, method string, body []byte) ([]byte, error) {
-	return c.hub.Call(ctx, node, method, body)
-}
 
 // Handle is [link.Hub.Handle].
 func (c *Cluster) Handle(method string, f link.Handler) { c.hub.Handle(method, f) }
@@ -262,9 +272,9 @@ func (c *Cluster) notify(name catalog.Name) {
 	}
 }
 
-func (c *Cluster) quiesce(ctx context.Context, list []*streams.Stream) (resume func()) {
+func (c *Cluster) quiesce(ctx context.Context, list []*streams.Stream, next Successor) (resume func()) {
 	if c.opts.Quiesce == nil || len(list) == 0 {
 		return func() {}
 	}
-	return c.opts.Quiesce(ctx, list)
+	return c.opts.Quiesce(ctx, list, next)
 }

@@ -20,7 +20,7 @@ func (c *Cluster) hostGroups() {
 			c.dropReplica(r, "its group is deleted")
 		case g == nil:
 		case r.IsLeader():
-			if c.draining.Load() {
+			if c.isDraining() {
 				c.wakeJob(jobKey{kind: drainJob, group: id}, nil)
 			}
 			if c.nextMemberChange(r, g) != nil {
@@ -119,7 +119,7 @@ func (c *Cluster) nextMemberChange(r *streams.Replica, g *catalog.Group) func(co
 		switch {
 		case !g.IsRetired(m.ID), m.Voter && !(isRelieved && worksWithout(s, m.ID)):
 		case m.ID == s.Member:
-			return func(ctx context.Context) error { return c.handOver(ctx, r, 0) }
+			return func(ctx context.Context) error { return c.handOver(ctx, r, Successor{}) }
 		default:
 			return do(r.Remove, m.ID)
 		}

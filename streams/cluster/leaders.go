@@ -27,6 +27,10 @@ func (c *Cluster) Drain(ctx context.Context) error {
 	if c.draining.Store(true); c.Engine() == nil {
 		return nil
 	}
+	return c.drainAll(ctx)
+}
+
+func (c *Cluster) drainAll(ctx context.Context) error {
 	c.publishStatus()
 	replicas := c.Engine().Replicas()[catalog.GroupID:]
 	errs := make([]error, len(replicas))
@@ -50,11 +54,11 @@ func (c *Cluster) Undrain() {
 
 func (c *Cluster) drainGroup(ctx context.Context, r *streams.Replica) error {
 	// The other nodes may be shutting down too.
-	isPointless := func() bool { return !c.draining.Load() || len(c.successors(r, 0)) == 0 }
+	isPointless := func() bool { return !c.isDraining() || len(c.successors(r, 0)) == 0 }
 	ctx, stop := c.until(ctx, isPointless)
 	defer stop()
 	if !isPointless() {
-		if err := c.handOver(ctx, r, 0); err != nil && !isPointless() {
+		if err := c.handOver(ctx, r, Successor{IsQuiet: c.upgrade.yielding.Load()}); err != nil && !isPointless() {
 			return err
 		}
 	}
@@ -89,11 +93,11 @@ func (c *Cluster) successors(r *streams.Replica, only NodeID) (list []streams.Me
 	return list
 }
 
-// handOver passes the lead to a node, or to the best one if to is 0. The streams pause only after it has caught up.
-func (c *Cluster) handOver(ctx context.Context, r *streams.Replica, to NodeID) error {
+// handOver passes the lead to a node, or to the best one if that is 0. The streams pause only after it has caught up.
+func (c *Cluster) handOver(ctx context.Context, r *streams.Replica, to Successor) error {
 	var successor streams.MemberID
 	c.awaitFor(ctx, transferWait, func() bool {
-		list := c.successors(r, to)
+		list := c.successors(r, to.Node)
 		if i := slices.IndexFunc(list, func(m streams.Member) bool { return m.Current }); i >= 0 {
 			successor = list[i].ID
 		}
@@ -102,12 +106,16 @@ func (c *Cluster) handOver(ctx context.Context, r *streams.Replica, to NodeID) e
 	if successor == 0 {
 		return errNoSuccessor
 	}
-	if r.Group() != catalog.GroupID {
-		defer c.quiesce(ctx, r.Streams())()
+	if to.Node = streams.NodeOf(successor); r.Group() != catalog.GroupID {
+		defer c.quiesce(ctx, r.Streams(), to)()
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferWait)
 	defer cancel()
-	if err := r.Transfer(ctx, successor); err != nil {
+	err := r.Transfer(ctx, successor)
+	for err == streams.ErrNotTaken { // one slow sync is enough for that
+		err = r.Transfer(ctx, successor)
+	}
+	if err != nil {
 		return err
 	}
 	return c.awaitOtherLeader(ctx, c.homeOf(r), c.ID())
@@ -168,7 +176,7 @@ func (c *Cluster) serveStepDown(ctx context.Context, q stepDownRequest) (nothing
 	if q.Pin {
 		c.withNotes(func(n *notes) { n.pinned[q.Group] = time.Now().Add(pinTime) })
 	}
-	switch err := c.handOver(ctx, r, q.To); err {
+	switch err := c.handOver(ctx, r, Successor{q.To, !q.Pin}); err {
 	case nil:
 		return nothing{}, nil
 	case errNoSuccessor:

@@ -14,6 +14,7 @@ import (
 	"shoal/streams"
 	"shoal/streams/api"
 	"shoal/streams/catalog"
+	"shoal/streams/cluster"
 	"shoal/streams/cluster/clustertest"
 )
 
@@ -344,7 +345,7 @@ func TestMovesTakeTurns(t *testing.T) {
 	scenario(t, 0, func(t *testing.T, c *clustertest.Cluster) {
 		var quiesced atomic.Int32
 		proceed := make(chan struct{})
-		c.Options.Quiesce = func(ctx context.Context, _ []*streams.Stream) func() {
+		c.Options.Quiesce = func(ctx context.Context, _ []*streams.Stream, _ cluster.Successor) func() {
 			quiesced.Add(1)
 			select {
 			case <-proceed:

@@ -126,7 +126,7 @@ func (t *transfer) finish(ctx context.Context) (done bool, err error) {
 	if s == nil {
 		return false, streams.ErrNotLeader
 	}
-	resume := t.c.quiesce(ctx, []*streams.Stream{s})
+	resume := t.c.quiesce(ctx, []*streams.Stream{s}, Successor{})
 	defer resume()
 	if err := t.export.Freeze(ctx); err != nil {
 		return false, fmt.Errorf("freeze the source: %w", err)

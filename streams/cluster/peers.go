@@ -29,7 +29,9 @@ type peers struct {
 // peer is an online node. It is immutable.
 type peer struct {
 	*status
-	since time.Time
+	since    time.Time
+	unlinked time.Time // when a paused node has lost its link
+	resumed  time.Time // when its last pause has ended
 }
 
 // census is the condition of the cluster as this node sees it. It is immutable.
@@ -62,6 +64,11 @@ func (c *Cluster) checkLinks() {
 			cancel()
 			delete(p.watches, node)
 			c.setStatus(node, nil)
+		}
+	}
+	for node, old := range p.statuses {
+		if !old.unlinked.IsZero() {
+			c.setStatus(node, nil) // its grace may be over
 		}
 	}
 	for node := range linked {
@@ -105,12 +112,18 @@ func (c *Cluster) setStatus(node NodeID, s *status) {
 	switch old := statuses[node]; {
 	case s == nil && old == nil:
 		return
+	case s == nil && old.Paused && old.unlinked.IsZero():
+		statuses[node] = &peer{status: old.status, since: old.since, unlinked: time.Now()}
+	case s == nil && old.Paused && time.Since(old.unlinked) < upgradeGrace:
+		return
 	case s == nil:
 		delete(statuses, node)
 	case old == nil:
-		statuses[node] = &peer{s, time.Now()}
+		statuses[node] = &peer{status: s, since: time.Now()}
+	case old.Paused:
+		statuses[node] = &peer{status: s, since: old.since, resumed: time.Now()}
 	default:
-		statuses[node] = &peer{s, old.since}
+		statuses[node] = &peer{status: s, since: old.since, resumed: old.resumed}
 	}
 	c.peers.census.Store(newCensus(statuses, c.ID()))
 	c.wakeTopology()

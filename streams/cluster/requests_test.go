@@ -10,6 +10,7 @@ import (
 
 	"shoal/streams"
 	"shoal/streams/api"
+	"shoal/streams/cluster"
 	"shoal/streams/cluster/clustertest"
 )
 
@@ -141,7 +142,7 @@ func TestOnChangeFollowsTheHandle(t *testing.T) {
 func TestDrainAndStepDown(t *testing.T) {
 	scenario(t, 0, func(t *testing.T, c *clustertest.Cluster) {
 		var quiesced, resumed atomic.Int32
-		c.Options.Quiesce = func(context.Context, []*streams.Stream) func() {
+		c.Options.Quiesce = func(context.Context, []*streams.Stream, cluster.Successor) func() {
 			quiesced.Add(1)
 			return func() { resumed.Add(1) }
 		}

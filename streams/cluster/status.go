@@ -27,7 +27,8 @@ type status struct {
 
 	Stopped  bool            `json:"stopped,omitempty"` // the store has failed
 	Draining bool            `json:"draining,omitempty"`
-	Limits   [2]int64        `json:"limits"` // by api.Storage
+	Paused   bool            `json:"paused,omitempty"` // for an upgrade
+	Limits   [2]int64        `json:"limits"`           // by api.Storage
 	Kept     []catalog.Name  `json:"kept,omitempty"`
 	Replicas []replicaStatus `json:"replicas"`
 }
@@ -137,8 +138,8 @@ func (c *Cluster) publishStatus() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := &status{
-		Version: p.current.Version, Cluster: e.Cluster(), Stopped: e.Err() != nil, Draining: c.draining.Load(),
-		Limits: c.settings.Load().serverLimits(), Kept: p.notes.kept,
+		Version: p.current.Version, Cluster: e.Cluster(), Stopped: e.Err() != nil, Draining: c.isDraining(),
+		Limits: c.settings.Load().serverLimits(), Kept: p.notes.kept, Paused: c.upgrade.paused.Load(),
 	}
 	c.withView(func(v *catalog.View) {
 		s.Used, s.Dissolved = v.Meta.Used, slices.Concat(p.notes.dissolved, v.Meta.Absorbed)

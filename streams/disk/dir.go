@@ -40,6 +40,24 @@ func Open(path string) (*Dir, error) {
 	return &Dir{path: path, dir: dir}, nil
 }
 
+// CheckAccess returns an error unless this process may read and write a directory and its files. It needs no lock.
+func CheckAccess(path string) error {
+	const readWrite = 6
+	entries, err := os.ReadDir(path)
+	paths := []string{path}
+	for _, e := range entries {
+		if e.Type().IsRegular() {
+			paths = append(paths, filepath.Join(path, e.Name()))
+		}
+	}
+	for _, path := range paths {
+		if err := syscall.Access(path, readWrite); err != nil && err != syscall.ENOENT {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return err
+}
+
 // makeDir is like os.MkdirAll, but the new directories survive a power cut.
 func makeDir(path string) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

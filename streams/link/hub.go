@@ -33,6 +33,8 @@ type Options struct {
 	// OnChange, if set, is called after a link came up or went down, or a peer changed its identity. One
 	// goroutine calls it, and holds no lock. It must not block.
 	OnChange func()
+	// Eager makes the hub dial all lanes at once in its first seconds, because its peers wait for it.
+	Eager bool
 	// Log may be nil.
 	Log *slog.Logger
 }
@@ -169,7 +171,7 @@ func (h *Hub) peer(server string) *peer {
 func (h *Hub) yieldsTo(p *peer) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return p.hello.instance > h.self.instance
+	return p.hello.instance > h.self.instance && !(h.options.Eager && h.uptime() < connectTimeout)
 }
 
 // update calls change with the lock held and publishes the result. It reports false if the hub is closed.

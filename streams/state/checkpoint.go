@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// checkpoint encodes the replicated state. All chunks must be sealed.
+// checkpoint encodes the replicated state. All chunks must be sealed, or none.
 func (s *State) checkpoint() []byte {
 	b := append(make([]byte, 0, s.checkpointSize+s.checkpointSize/8), version)
 	b = putUints(putInt(b, s.now), s.lastStream, s.lastFile)
@@ -34,7 +34,11 @@ func (s *State) checkpoint() []byte {
 }
 
 // Restore returns the state that a seal's checkpoint describes. It reads nothing from the archive.
-func Restore(checkpoint []byte, archive Archive) (_ *State, err error) {
+func Restore(checkpoint []byte, archive Archive) (*State, error) {
+	return restore(checkpoint, archive, (*decoder).chunk)
+}
+
+func restore(checkpoint []byte, archive Archive, readChunk func(*decoder, *State) *chunk) (_ *State, err error) {
 	defer catch(&err)
 	d, s := &decoder{b: checkpoint}, New(archive)
 	if v := d.uint(); v != version {
@@ -51,7 +55,7 @@ func Restore(checkpoint []byte, archive Archive) (_ *State, err error) {
 		s.files[f.ID] = f
 	}
 	for range d.len() {
-		d.stream(s)
+		d.stream(s, readChunk)
 	}
 	d.transits(s)
 	s.checkpointSize = len(checkpoint)
@@ -91,7 +95,7 @@ func putStream(b []byte, st *Stream) []byte {
 	return b
 }
 
-func (d *decoder) stream(s *State) {
+func (d *decoder) stream(s *State, readChunk func(*decoder, *State) *chunk) {
 	id := d.uint()
 	require(id <= s.lastStream && s.streams[id] == nil, "invalid stream")
 	st := s.addStream(id, d.string(), d.string(), d.int())
@@ -100,13 +104,14 @@ func (d *decoder) stream(s *State) {
 	require(st.last < maxSeq+maxSeq/2, "invalid sequence")
 	var last uint64
 	for range d.len() {
-		c := d.chunk(s)
+		c := readChunk(d, s)
 		require(last < c.first && c.first <= c.last && c.last <= st.last, "chunks out of order")
 		st.chunks, last = append(st.chunks, c), c.last
 		st.msgs += uint64(c.live)
 	}
 	require(d.subjects(&st.subjects) == st.msgs, "subjects do not match the chunks")
 
+	st.checkOpenChunks()
 	st.ids.last = d.string()
 	var prev msgID
 	for range d.len() {
@@ -149,6 +154,9 @@ func (d *decoder) origins() map[string]*uint64 {
 }
 
 func putChunk(b []byte, c *chunk) []byte {
+	if c.file == nil {
+		return putOpenChunk(b, c)
+	}
 	b = putUints(b, c.file.ID, c.first, c.last-c.first, c.subjects, uint64(c.n), uint64(c.head), uint64(c.tableSize))
 	for _, v := range [...]int64{c.firstTime, c.maxTime - c.firstTime, c.weight, c.tableOff, c.dataOff} {
 		b = putInt(b, v)

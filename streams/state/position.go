@@ -6,7 +6,10 @@ import (
 )
 
 // SeqPair is a position in a consumer's deliveries and in its stream.
-type SeqPair struct{ Consumer, Stream uint64 }
+type SeqPair struct {
+	Consumer uint64 `state:"1"`
+	Stream   uint64 `state:"2"`
+}
 
 func (p *SeqPair) advance(to SeqPair) {
 	*p = SeqPair{max(p.Consumer, to.Consumer), max(p.Stream, to.Stream)}
@@ -14,20 +17,20 @@ func (p *SeqPair) advance(to SeqPair) {
 
 // Pending is a message that was delivered and not acknowledged.
 type Pending struct {
-	Seq         uint64
-	ConsumerSeq uint64
-	Time        int64  // of the last delivery, in Unix nanoseconds
-	Deliveries  uint32 // at least 1
-	Exhausted   bool   // max_deliver is reached
+	Seq         uint64 `state:"1"`
+	ConsumerSeq uint64 `state:"2"`
+	Time        int64  `state:"3"` // of the last delivery, in Unix nanoseconds
+	Deliveries  uint32 `state:"4"` // at least 1
+	Exhausted   bool   `state:"5"` // max_deliver is reached
 }
 
 // Position is how far a consumer has come. A message counts as acknowledged if its sequence is at most
 // Delivered.Stream and it is not pending.
 type Position struct {
-	Delivered          SeqPair
-	AckFloor           SeqPair
-	LastPerSubjectUpTo uint64    // see CursorOptions
-	Pending            []Pending // sorted by Seq; may name messages that have been removed
+	Delivered          SeqPair   `state:"1"`
+	AckFloor           SeqPair   `state:"2"`
+	LastPerSubjectUpTo uint64    `state:"3"` // see CursorOptions
+	Pending            []Pending `state:"4"` // sorted by Seq; may name messages that have been removed
 }
 
 // Progress is a change to a Position. Its fields take effect in order.

@@ -9,8 +9,14 @@ import (
 )
 
 // Load returns a consumer that the stream has stored. It is started.
-func (a *Account) Load(s *streams.Stream, from streams.Consumer) (*Consumer, error) {
-	c, err := a.open(s, from, true)
+//
+// If detached is not nil, Load continues that consumer, which need not be stored. It delivers nothing until Resume, so
+// that the acknowledgements that have waited meanwhile are in time.
+func (a *Account) Load(s *streams.Stream, from streams.Consumer, detached *State) (*Consumer, error) {
+	if detached != nil {
+		return a.attach(s, from, detached)
+	}
+	c, err := a.open(s, from, true, true)
 	if err == nil && (from.Config.DeliverSubject != "" || from.Config.InactiveThreshold > 0 || from.Config.PauseUntil != nil || len(from.Position.Pending) > 0) {
 		c.Wake()
 	}
@@ -21,7 +27,7 @@ func (a *Account) Load(s *streams.Stream, from streams.Consumer) (*Consumer, err
 // neither survives a restart nor affects the retention is not stored, so a watch of a bucket needs no sync. A
 // replicated stream stores all consumers for its next leader.
 func (a *Account) Create(s *streams.Stream, from streams.Consumer) (*Consumer, *api.Error) {
-	c, err := a.open(s, from, false)
+	c, err := a.open(s, from, false, false)
 	if err != nil {
 		return nil, api.CodeConsumerCreateFailed.Err(err)
 	}
@@ -46,9 +52,9 @@ func (t *turn) skipToFirst() {
 	}
 }
 
-func (a *Account) open(s *streams.Stream, from streams.Consumer, loaded bool) (_ *Consumer, err error) {
+func (a *Account) open(s *streams.Stream, from streams.Consumer, stored, started bool) (_ *Consumer, err error) {
 	config, now := from.Config, a.pool.now()
-	c := &Consumer{account: a, stream: s, name: from.Name, created: from.Created, started: loaded, stored: loaded}
+	c := &Consumer{account: a, stream: s, name: from.Name, created: from.Created, started: started, stored: stored}
 	c.mu.Lock() // the cursor may wake it
 	defer c.mu.Unlock()
 	c.current.Store(config)
@@ -208,7 +214,7 @@ func (c *Consumer) Reset(seq uint64, respond func(*api.ConsumerInfo)) *api.Error
 	if err == nil {
 		respond(info)
 	}
-	c.resume()
+	c.Resume()
 	return err
 }
 
@@ -216,7 +222,7 @@ func (c *Consumer) Reset(seq uint64, respond func(*api.ConsumerInfo)) *api.Error
 // sequence of its configuration.
 func (c *Consumer) Reattach(config *api.ConsumerConfig, respond func(*api.ConsumerInfo)) *api.Error {
 	c.suspend()
-	defer c.resume()
+	defer c.Resume()
 	if err := c.Update(config); err != nil {
 		return err
 	}
@@ -226,7 +232,8 @@ func (c *Consumer) Reattach(config *api.ConsumerConfig, respond func(*api.Consum
 	return c.Reset(config.OptStartSeq, respond)
 }
 
-func (c *Consumer) resume() {
+// Resume lets the consumer deliver again.
+func (c *Consumer) Resume() {
 	c.do(func(t *turn) { t.started = true })
 	c.Wake()
 }

@@ -59,6 +59,11 @@ func (t *turn) executePull(reply, body string) {
 		r.Priority = 0
 	}
 	r.delayHeartbeat(t.now)
+	t.addWaiting(r)
+}
+
+func (t *turn) addWaiting(r *request) {
+	p := &t.pull
 	p.nextCheck = min(p.nextCheck, r.deadline, r.heartbeatAt)
 	p.insert(r)
 	const overhead = 192

@@ -1,4 +1,4 @@
-package jetstream
+package pulls
 
 import (
 	"cmp"
@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"shoal/node/jetstream/consumer"
-	"shoal/node/pubsub"
 	"shoal/streams"
 )
 
@@ -20,19 +18,18 @@ const (
 	maxPullAge          = time.Hour // applies to a request that never expires
 )
 
-// pulls remembers the pull requests that an account has forwarded. If their leader fails, this node ends them.
-// Otherwise their clients would wait until they miss two heartbeats.
-type pulls struct {
+// Table holds the requests of one account. It is safe for concurrent use.
+type Table struct {
 	mu       sync.Mutex // guards the rest
-	byHolder map[pullHolder]*heldPulls
+	byHolder map[Holder]*heldPulls
 	bytes    int
 }
 
-// pullHolder is a stream and the process that has led it.
-type pullHolder struct {
-	stream string
-	node   streams.NodeID
-	server string
+// Holder is a stream and the process that has led it.
+type Holder struct {
+	Stream string
+	Node   streams.NodeID
+	Server string
 }
 
 type heldPulls struct {
@@ -45,35 +42,26 @@ type pull struct {
 	expires time.Time
 }
 
-// endPull makes a client repeat its pull request.
-func (a *account) endPull(reply string) {
-	a.lanes.refuse(pubsub.Message{Subject: reply, Header: statusHeader(string(consumer.LeaderChange))})
-}
-
-func (p *pulls) add(holder pullHolder, messages []message) {
-	for _, m := range messages {
-		if m.kind != kindPull {
-			continue
-		}
-		var body struct {
-			Expires time.Duration `json:"expires"`
-			NoWait  bool          `json:"no_wait"`
-		}
-		_ = json.Unmarshal(m.payload[m.headerLen:], &body) // other bodies have no options
-		if !body.NoWait {
-			p.remember(holder, string(m.subject), pull{string(m.reply), time.Now().Add(min(cmp.Or(body.Expires, maxPullAge), maxPullAge))})
-		}
+// Add remembers a request, unless it does not wait.
+func (p *Table) Add(holder Holder, subject, reply, body []byte) {
+	var options struct {
+		Expires time.Duration `json:"expires"`
+		NoWait  bool          `json:"no_wait"`
+	}
+	_ = json.Unmarshal(body, &options) // other bodies have no options
+	if !options.NoWait {
+		p.remember(holder, string(subject), pull{string(reply), time.Now().Add(min(cmp.Or(options.Expires, maxPullAge), maxPullAge))})
 	}
 }
 
-func (p *pulls) remember(holder pullHolder, subject string, next pull) {
+func (p *Table) remember(holder Holder, subject string, next pull) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bytes >= maxPullBytes {
 		return
 	}
 	if p.byHolder == nil {
-		p.byHolder = make(map[pullHolder]*heldPulls)
+		p.byHolder = make(map[Holder]*heldPulls)
 	}
 	if p.byHolder[holder] == nil {
 		p.byHolder[holder] = &heldPulls{bySubject: make(map[string][]pull)}
@@ -93,7 +81,7 @@ func (p *pulls) remember(holder pullHolder, subject string, next pull) {
 func (r pull) size(subject string) int { return pullOverhead + len(subject) + len(r.reply) }
 
 // drop forgets the requests for which ended reports true. The caller holds mu.
-func (p *pulls) drop(holder pullHolder, ended func(pull) bool) {
+func (p *Table) drop(holder Holder, ended func(pull) bool) {
 	bySubject := p.byHolder[holder].bySubject
 	for subject, list := range bySubject {
 		list = slices.DeleteFunc(list, func(r pull) bool {
@@ -112,27 +100,33 @@ func (p *pulls) drop(holder pullHolder, ended func(pull) bool) {
 	}
 }
 
-// checkPulls ends the requests that wait at a failed leader. heard has the last sign of life of each linked server.
-// With sweep, it also forgets the requests that have expired.
-func (c *clustered) checkPulls(a *account, heard map[string]time.Time, sweep bool) {
-	p, now := &a.pulls, time.Now()
+// Condition is what a node knows about a holder.
+type Condition struct {
+	Heard     time.Time // its last sign of life; zero without a link
+	IsDeposed bool      // another node leads the stream
+	IsSuspect bool      // it has probably failed
+}
+
+// Check ends the requests that wait at a failed leader. With sweep, it also forgets the requests that have expired.
+func (p *Table) Check(observe func(Holder) Condition, end func(reply string), sweep bool) {
+	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for holder, held := range p.byHolder {
-		at, isLinked := heard[holder.server]
-		switch leader := c.cluster.Leader(a.name, holder.stream); {
-		case isLinked && (leader == holder.node || leader == 0):
+		c := observe(holder)
+		switch isLinked := !c.Heard.IsZero(); {
+		case isLinked && !c.IsDeposed:
 			if held.deposed = (time.Time{}); sweep {
 				p.drop(holder, func(r pull) bool { return r.expires.Before(now) })
 			}
 		case isLinked && held.deposed.IsZero():
 			held.deposed = now
-		case isLinked && at.After(held.deposed): // the former leader runs, and ends them itself
+		case isLinked && c.Heard.After(held.deposed): // the former leader runs, and ends them itself
 			p.drop(holder, func(pull) bool { return true })
-		case now.Sub(at) > suspectTimeout:
+		case c.IsSuspect:
 			p.drop(holder, func(r pull) bool {
 				if r.expires.After(now) {
-					a.endPull(r.reply)
+					end(r.reply)
 				}
 				return true
 			})

@@ -1,0 +1,75 @@
+package jetstream_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	js "github.com/nats-io/nats.go/jetstream"
+
+	"shoal/node"
+	"shoal/wire/wiretest"
+)
+
+// startOnDisk starts servers with real store directories, whose locks order the two nodes of an upgrade.
+func startOnDisk(t *testing.T, count int) (list servers, urls []string) {
+	var seed *server
+	for i := range count {
+		seed = startServer(t, func(o *node.Options) {
+			if count > 1 {
+				inCluster(fmt.Sprint("n", i), seed)(o)
+			}
+			o.JetStream.FS, o.JetStream.StoreDir = nil, t.TempDir()
+		})
+		list, urls = append(list, seed), append(urls, seed.ClientURL())
+	}
+	for _, s := range list {
+		wiretest.Eventually(t, "the cluster is complete", func() bool {
+			c := s.JetStream().Cluster()
+			return count == 1 || c.Health() == nil && len(c.Online()) == count && len(c.Report().Nodes) == count
+		})
+	}
+	return list, urls
+}
+
+// failUpgrade suspends the streams and lets them go on.
+func (s *server) failUpgrade() {
+	s.t.Helper()
+	u, _, err := s.JetStream().Suspend(s.t.Context())
+	check(s.t, err)
+	u.Held()
+	u.End(errors.New("the new process has ended"))
+}
+
+func TestStepDownGivesPublishersNoError(t *testing.T) {
+	list, urls := startOnDisk(t, 3)
+	l := newLoad(t, time.Millisecond, urls...)
+	l.addPublishers(js.StreamConfig{Name: "S", Replicas: 3})
+	ctx, cancel := context.WithTimeout(t.Context(), wiretest.Timeout)
+	defer cancel()
+	for range 6 {
+		if err := list[0].JetStream().Cluster().StepDown(ctx, node.GlobalAccount, "S", ""); err != nil {
+			t.Fatal(err)
+		}
+		l.await()
+	}
+}
+
+func TestUpgradeUnderLoad(t *testing.T) {
+	for _, count := range []int{1, 3} {
+		t.Run(fmt.Sprint(count, " servers"), func(t *testing.T) {
+			list, urls := startOnDisk(t, count)
+			l := newLoad(t, 10*time.Millisecond, urls...)
+			l.add("file", js.FileStorage, count)
+			l.add("memory", js.MemoryStorage, 1)
+			for _, s := range list {
+				for _, step := range []func(){s.failUpgrade} {
+					step()
+					l.await()
+				}
+			}
+		})
+	}
+}
