@@ -101,6 +101,11 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		}
 	}
 	c.loadPeers(boot)
+	if p := o.Predecessor; p != nil {
+		for _, addr := range p.Members {
+			c.joiner.seeds.addHint(addr, boot.Add(peerTTL))
+		}
+	}
 	c.inspector = &inspector{view: c.view, keyring: c.keyring.keys}
 	c.admission = &admission{accepted: make(map[string]validMember), self: o.ID, cluster: o.Cluster, view: c.view, log: o.Logger, limit: c.limit}
 	c.logAdapter = &logAdapter{log: o.Logger, limit: c.limit, noUDP: c.useStreams,

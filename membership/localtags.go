@@ -106,3 +106,27 @@ func (c *Cluster) syncSoon() {
 		}
 	})
 }
+
+// Snapshot is what the next process needs to continue as the same member. It meets the older record of that member at
+// the others, and memberlist replaces it.
+type Snapshot struct {
+	// Gossip is the advertised address, and Members has those of the others that have not left.
+	Gossip  string   `state:"1"`
+	Members []string `state:"2"`
+	// Tags has the time of the start and the state.
+	Tags map[string]string `state:"3"`
+}
+
+// Snapshot describes this member for [Options.Predecessor].
+func (c *Cluster) Snapshot() *Snapshot {
+	s := &Snapshot{Gossip: c.o.Advertise.String()}
+	for _, m := range c.Members() {
+		if !m.Self && m.Liveness != Left {
+			s.Members = append(s.Members, m.Gossip)
+		}
+	}
+	c.tags.mu.Lock()
+	defer c.tags.mu.Unlock()
+	s.Tags = map[string]string{tagBoot: c.tags.tags[tagBoot], tagState: c.tags.tags[tagState]}
+	return s
+}

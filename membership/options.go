@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"time"
@@ -60,6 +61,8 @@ type Options struct {
 	// ReachedByPeers reports whether any other member is connected to the member id, which does not respond to this
 	// node. A nil function counts as false.
 	ReachedByPeers func(ctx context.Context, id string) bool
+	// Predecessor, if set, describes the process that this one replaces in an upgrade. ID stays the same then.
+	Predecessor *Snapshot
 	// Logger receives messages for the operator. If it is nil, they are discarded.
 	Logger *slog.Logger
 }
@@ -116,6 +119,9 @@ func (o *Options) tags(now time.Time) (map[string]string, error) {
 		tagState:    stateLetters[Joining : Joining+1],
 		tagRoute:    o.Route, tagClient: o.Client, tagMonitor: o.Monitor,
 		tagBoot: encodeTime(now),
+	}
+	if p := o.Predecessor; p != nil {
+		maps.Copy(tags, p.Tags)
 	}
 	if o.GeneratedName {
 		tags[tagGeneratedName] = "1"

@@ -14,6 +14,9 @@ import (
 // for the checks until ctx ends. A node that is busy, stopping or stopped counts as alive. The node must have
 // been started.
 func (n *Node) Alive(ctx context.Context) error {
+	if n.broker.Engine.IsFrozen() {
+		return nil // an upgrade has stopped the alarms
+	}
 	rung := make(chan struct{})
 	n.broker.Engine.Alarms.Set(&transport.Alarm{Fire: func(time.Time) time.Time {
 		n.clients.Stats()

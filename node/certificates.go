@@ -75,7 +75,7 @@ func (n *Node) checkCertificates(now time.Time) {
 			}
 		}
 		if len(problems) > 0 {
-			n.warn(Warning{port.kind, strings.Join(problems, "; ")}, now)
+			n.warn(Warning{Kind: port.kind, Text: strings.Join(problems, "; ")}, now)
 		} else {
 			n.EndWarning(port.kind, port.name+" is no longer close to expiry")
 		}

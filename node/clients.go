@@ -70,7 +70,7 @@ func (h clientHost) Observer() clients.Observer {
 	if h.n.system == nil {
 		return nil
 	}
-	return h.n.system.service
+	return h.n.service
 }
 
 // SetDashboard sets the URL of the node's dashboard, or none if url is empty. The node logs the URL when a browser
@@ -206,6 +206,3 @@ func (n *Node) TLSConfig() *tls.Config {
 
 // Clients returns the node's server for clients. The node starts, reloads and closes it.
 func (n *Node) Clients() *clients.Server { return n.clients }
-
-// Claimed reports whether the node is draining, about to drain, or in lame duck mode.
-func (n *Node) Claimed() bool { return n.hasDrainClaim() }

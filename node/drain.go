@@ -18,21 +18,23 @@ import (
 type drain struct {
 	active atomic.Bool // the node is draining
 
-	mu       sync.Mutex // guards the fields below
-	allowed  bool       // the node serves clients and has not begun to stop
-	claiming bool       // the node is asking its peers whether it may drain
-	stop     context.CancelFunc
+	mu        sync.Mutex // guards the fields below
+	allowed   bool       // the node serves clients and has not begun to stop
+	claiming  bool       // the node is asking its peers whether it may drain
+	upgrading bool
+	stop      context.CancelFunc
 }
 
 // allow permits or forbids draining. Forbidding it also stops the gradual disconnection of clients.
-func (d *drain) allow(yes bool) {
+func (d *drain) allow(yes bool) (before bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.allowed = yes
+	before, d.allowed = d.allowed, yes
 	if !yes && d.stop != nil {
 		d.stop()
 		d.stop = nil
 	}
+	return before
 }
 
 // Drain sends clients to other nodes until [Node.Undrain]. The node refuses new clients, and queue groups
@@ -51,9 +53,9 @@ func (n *Node) Drain(ctx context.Context, force bool) error {
 	case d.active.Load():
 		d.mu.Unlock()
 		return nil
-	case d.claiming:
+	case d.claiming, d.upgrading:
 		d.mu.Unlock()
-		return errors.New("the server is already about to drain")
+		return errors.New("the server is already about to drain, or is being upgraded")
 	}
 	d.claiming = true
 	d.mu.Unlock()
@@ -126,12 +128,12 @@ func (n *Node) Draining() bool { return n.drain.active.Load() }
 // isSendingAway reports whether the node is draining or in lame duck mode.
 func (n *Node) isSendingAway() bool { return n.state.isLameDuck() || n.drain.active.Load() }
 
-// hasDrainClaim reports whether the node is draining, about to drain, or in lame duck mode.
-func (n *Node) hasDrainClaim() bool {
+// Claimed reports whether the node is draining, about to drain, being upgraded, or in lame duck mode.
+func (n *Node) Claimed() bool {
 	d := &n.drain
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.claiming || n.isSendingAway()
+	return d.claiming || d.upgrading || n.isSendingAway()
 }
 
 // checkDrain returns an error if the node should not drain now. It asks all peers, because gossip may lag. If
@@ -160,11 +162,39 @@ func (n *Node) checkDrain(ctx context.Context) error {
 	wg.Wait()
 	for i, r := range peers {
 		if busy[i] {
-			return fmt.Errorf("%s is already draining or leaving, wait until it is done, or use --force", r.Name)
+			return fmt.Errorf("%s is already draining or leaving, or is being upgraded, wait until it is done, or use --force", r.Name)
 		}
 	}
 	if others == 0 {
 		return errors.New("there is no other server for its clients, use --force to disconnect them anyway")
 	}
 	return nil
+}
+
+// continueDrain permits draining after an upgrade, and goes on with it if it was under way.
+func (n *Node) continueDrain(draining bool) {
+	n.drain.mu.Lock()
+	defer n.drain.mu.Unlock()
+	if n.drain.allowed = true; draining {
+		n.beginDrain()
+	}
+}
+
+// ClaimUpgrade keeps other upgrades and drains away until release is called. Peers see the claim.
+func (n *Node) ClaimUpgrade() (release func(), err error) {
+	d := &n.drain
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case d.upgrading:
+		return nil, errors.New("the server is being upgraded already")
+	case !d.allowed || d.claiming || n.state.isLameDuck():
+		return nil, errors.New("the server is starting, stopping or about to drain")
+	}
+	d.upgrading = true
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.upgrading = false
+	}, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/pubsub"
+	"shoal/node/pubsub/replies"
 	"shoal/wire/wiretest"
 )
 
@@ -192,8 +193,8 @@ func hasInterest(n *Node, account, subject string) bool {
 }
 
 // pendingReplies returns the responses that services still have to send to other accounts.
-func pendingReplies(n *Node) (all []pubsub.PendingReply) {
-	for _, a := range n.broker.AccountStates() {
+func pendingReplies(n *Node) (all []replies.Reply) {
+	for _, a := range n.broker.Snapshot(new(pubsub.Stats)).Accounts {
 		all = append(all, a.Replies...)
 	}
 	return all
@@ -203,7 +204,7 @@ func pendingReplies(n *Node) (all []pubsub.PendingReply) {
 func waitForEmptyAccounts(t *testing.T, n *Node) {
 	t.Helper()
 	wiretest.Eventually(t, "no account counts a client", func() bool {
-		return !slices.ContainsFunc(n.broker.AccountStates(), func(a pubsub.AccountState) bool { return a.Connections != 0 })
+		return !slices.ContainsFunc(n.broker.AllAccounts(), func(a AccountInfo) bool { return a.Connections != 0 })
 	})
 }
 

@@ -22,7 +22,7 @@ func (n *Node) LameDuck(ctx context.Context) error {
 	}
 	n.drain.allow(false)
 	if n.system != nil {
-		n.system.service.EnteringLameDuck()
+		n.service.EnteringLameDuck()
 	}
 	n.log.Info("Entering lame duck mode, stop accepting new clients")
 	n.clients.StopAccepting()

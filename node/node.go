@@ -14,6 +14,7 @@ import (
 	"shoal/node/clients"
 	"shoal/node/mesh"
 	"shoal/node/pubsub"
+	"shoal/node/warnings"
 )
 
 // Node is one running server. Create it with [New].
@@ -22,7 +23,8 @@ type Node struct {
 	clients *clients.Server
 	mesh    *mesh.Mesh
 	system  *SystemClient // nil without a system service
-	streams *streamHost   // nil without JetStream
+	service SystemService
+	streams *streamHost // nil without JetStream
 
 	opts     atomic.Pointer[Options]
 	reloadMu sync.Mutex // serializes the replacement of opts and of the options of the parts
@@ -36,7 +38,8 @@ type Node struct {
 
 	state    lifecycle
 	drain    drain
-	warnings warnings
+	upgrade  upgrade
+	warnings warnings.List
 }
 
 // New returns a node, which does nothing until [Node.Start].
@@ -70,6 +73,13 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 	n.state.done = make(chan struct{})
 	n.opts.Store(&opts)
 	n.name.Store(new(cmp.Or(opts.ServerName, id)))
+	if p := opts.Predecessor; p != nil {
+		if err := checkFixed(p.Fixed, opts.fixed()); err != nil {
+			return nil, err
+		}
+		n.id, n.start = p.ID, p.Start
+		n.name.Store(&p.Name)
+	}
 	if n.broker, err = pubsub.New(n.brokerOptions(&opts)); err != nil {
 		return nil, err
 	}
@@ -89,7 +99,7 @@ func newNode(opts Options, tune tuning) (*Node, error) {
 // options returns the current options. The caller must not modify them.
 func (n *Node) options() *Options { return n.opts.Load() }
 
-// ID returns the server ID, which is new for every Node.
+// ID returns the server ID, which is new for every Node without a Predecessor.
 func (n *Node) ID() string { return n.id }
 
 // Options returns the current options, with defaults. They contain secrets, and the caller must not modify

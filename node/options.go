@@ -52,8 +52,6 @@ const DefaultWebSocketHandshake = 5 * time.Second
 // Options configure a [Node]. The zero value of every field means its default, so that
 // Options{} describes a usable node on 0.0.0.0:4222.
 type Options struct {
-	// Predecessor is the node that this one takes over from, or nil.
-	Predecessor *Identity
 
 	// ServerName is the node's name, which must be unique in the cluster. See [Node.Name] for the default.
 	ServerName string
@@ -140,6 +138,9 @@ type Options struct {
 
 	// JetStream configures streams. They are off unless its field Enabled is set.
 	JetStream jetstream.Options
+
+	// Predecessor is the node that this one replaces with [Node.TakeOver], or nil.
+	Predecessor *Identity
 
 	// NoHeaders disables message headers, for very old clients.
 	NoHeaders bool

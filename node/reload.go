@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -48,7 +50,7 @@ func (n *Node) Reload(ctx context.Context, opts Options) error {
 		opts.Cluster.NoAdvertise != old.Cluster.NoAdvertise {
 		n.mesh.Announce()
 	}
-	n.warnings.remind() // operators read the log after a reload
+	n.warnings.Remind() // operators read the log after a reload
 	n.checkWarnings(time.Now())
 	return nil
 }
@@ -67,30 +69,47 @@ func (n *Node) SetPendingBudget(bytes int) {
 // WebSocket port.
 func (o *Options) checkReload(other *Options) error {
 	a, b := &o.Cluster, &other.Cluster
-	for _, option := range []struct {
-		name     string
-		old, new any
-	}{
-		{"addr", o.Host, other.Host},
-		{"port", o.Port, other.Port},
-		{"name", o.ServerName, other.ServerName},
-		{"system_account", o.SystemAccount, other.SystemAccount},
-		{"cluster host", a.Host, b.Host},
-		{"cluster port", a.Port, b.Port},
-		{"cluster_name", a.Name, b.Name},
-		{"cluster_advertise", a.Advertise, b.Advertise},
-		{"no_gossip", a.NoGossip, b.NoGossip},
-		{"gossip_profile", a.GossipProfile, b.GossipProfile},
-		{"state_dir", a.StateDir, b.StateDir},
-		{"insecure_gossip", a.InsecureGossip, b.InsecureGossip},
-	} {
-		if option.old != option.new {
-			return fmt.Errorf("%s: it cannot change from %q to %q while the server runs, restart it",
-				option.name, fmt.Sprint(option.old), fmt.Sprint(option.new))
-		}
+	old, next := o.addresses(), other.addresses()
+	old["gossip_profile"], next["gossip_profile"] = a.GossipProfile.String(), b.GossipProfile.String()
+	old["state_dir"], next["state_dir"] = a.StateDir, b.StateDir
+	if err := checkFixed(old, next); err != nil {
+		return err
 	}
 	if (len(a.GossipKeys) > 0) != (len(b.GossipKeys) > 0) {
 		return errors.New("gossip_key: encryption cannot be switched on or off while the server runs, restart it")
 	}
 	return o.JetStream.CheckReload(&other.JetStream)
+}
+
+// addresses returns the options by which clients and peers know the server.
+func (o *Options) addresses() map[string]string {
+	c := &o.Cluster
+	return map[string]string{
+		"addr": o.Host, "port": fmt.Sprint(o.Port), "name": o.ServerName, "system_account": o.SystemAccount,
+		"cluster host": c.Host, "cluster port": fmt.Sprint(c.Port), "cluster_name": c.Name, "cluster_advertise": c.Advertise,
+		"no_gossip": fmt.Sprint(c.NoGossip), "insecure_gossip": fmt.Sprint(c.InsecureGossip),
+	}
+}
+
+// fixed returns the options that an upgrade cannot change. It can open a WebSocket port, but not close it.
+func (o *Options) fixed() map[string]string {
+	all := o.addresses()
+	all["gossip_key"], all["websocket"] = fmt.Sprint(len(o.Cluster.GossipKeys) > 0), unset
+	if w := o.WebSocket; w != nil {
+		all["websocket"] = fmt.Sprintf("%s:%d, TLS %v", w.Host, w.Port, w.TLS != nil)
+	}
+	return all
+}
+
+// unset stands for an option that becomes fixed once it is set.
+const unset = "no port"
+
+// checkFixed compares the options that both maps have, because they may come from different releases.
+func checkFixed(old, next map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(old)) {
+		if value, ok := next[name]; ok && value != old[name] && old[name] != unset {
+			return fmt.Errorf("%s: it cannot change from %q to %q while the server runs, restart it", name, old[name], value)
+		}
+	}
+	return nil
 }

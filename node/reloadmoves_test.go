@@ -79,7 +79,7 @@ func TestReloadMovesClients(t *testing.T) {
 			t.Errorf("client %d is %s", c.ID, got)
 		}
 	}
-	for _, a := range n.broker.AccountStates() {
+	for _, a := range n.broker.AllAccounts() {
 		name := a.Name
 		wantClients, want := 0, 0
 		switch name {

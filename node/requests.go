@@ -108,7 +108,7 @@ func (n *Node) handleRequests() {
 		return s, nil
 	})
 	n.mesh.HandleRequest("claims", false, func(context.Context, string, json.RawMessage) (any, error) {
-		return claimResponse{n.hasDrainClaim()}, nil
+		return claimResponse{n.Claimed()}, nil
 	})
 	n.mesh.HandleRequest("drain", true, func(ctx context.Context, from string, body json.RawMessage) (any, error) {
 		var order drainRequest

@@ -18,6 +18,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		n.broker.Engine.SetReadRestDeadline(time.Now().Add(time.Until(end) * 2 / 3))
 	}
 	stop()
+	n.upgrade.relays.Cut()
 	select {
 	case <-n.state.done:
 		return nil
@@ -41,12 +42,12 @@ func (n *Node) closeAll() {
 		n.clients.Withdraw()
 	}
 	if n.system != nil {
-		n.system.service.ShuttingDown()
+		n.service.ShuttingDown()
 	}
 	n.mesh.Close(func() {
 		n.streams.awaitStop() // first, so that clients get the last acknowledgements
 		n.clients.Close()
-		n.system.stop()
+		n.system.Stop()
 	})
 }
 

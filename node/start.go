@@ -10,7 +10,7 @@ var errNotStarted = errors.New("the node has not been started")
 
 // Start opens the ports and serves them until ctx ends or [Node.Shutdown] is called. It returns as soon as
 // clients can connect. A node can be started only once.
-func (n *Node) Start(ctx context.Context) (err error) {
+func (n *Node) Start(ctx context.Context) error {
 	if !n.state.begin() {
 		return errors.New("the node was started before")
 	}
@@ -19,11 +19,18 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		return err
 	}
 	n.logStarting()
+	return n.run(ctx, n.serve)
+}
+
+// run starts the parts that need no port, and then calls serve for the others. They stop when ctx ends.
+func (n *Node) run(ctx context.Context, serve func(context.Context) error) (err error) {
+	keepRelays := context.AfterFunc(ctx, n.upgrade.relays.Cut)
 	stopping, stop := context.WithCancel(ctx)
 	n.state.setStop(stop)
 	defer func() {
 		go func() { // Shutdown waits for it through done
 			n.broker.Engine.Goroutines.Wait()
+			keepRelays()
 			close(n.state.done)
 		}()
 		if err != nil {
@@ -31,12 +38,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 			<-n.state.done
 		}
 	}()
-	if err := n.serve(n.streams.afterHandOver(stopping)); err != nil {
-		return err
-	}
-	n.drain.allow(true)
-	n.logListening()
-	return nil
+	running := n.streams.afterHandOver(stopping)
+	n.startServices(running)
+	return serve(running)
 }
 
 // listen binds all ports. Clients cannot connect yet.
@@ -53,11 +57,9 @@ func (n *Node) listen(ctx context.Context) error {
 	return nil
 }
 
-// serve starts all parts of the node. They stop when ctx ends. The mesh starts before clients are accepted, so that
-// the first message reaches the subscribers on other servers.
-func (n *Node) serve(ctx context.Context) error {
+func (n *Node) startServices(ctx context.Context) {
 	engine := n.broker.Engine
-	n.system.start(ctx)
+	n.system.Start(ctx)
 	alarms, stopAlarms := context.WithCancel(context.WithoutCancel(ctx))
 	engine.Goroutines.Go(func() { engine.Alarms.Run(alarms) })
 	n.streams.run(ctx)
@@ -66,8 +68,14 @@ func (n *Node) serve(ctx context.Context) error {
 	engine.Goroutines.Go(func() {
 		defer stopAlarms()
 		<-ctx.Done()
-		n.closeAll()
+		if !n.retire() {
+			n.closeAll()
+		}
 	})
+}
+
+// serve starts the mesh before it accepts clients, so that the first message reaches the subscribers on other servers.
+func (n *Node) serve(ctx context.Context) error {
 	if n.mesh.Addr() != nil {
 		if err := n.mesh.Start(ctx); err != nil {
 			return err
@@ -77,7 +85,12 @@ func (n *Node) serve(ctx context.Context) error {
 		}
 	}
 	n.streams.awaitStart()
-	return n.clients.Serve(ctx)
+	if err := n.clients.Serve(ctx); err != nil {
+		return err
+	}
+	n.drain.allow(true)
+	n.logListening()
+	return nil
 }
 
 func (n *Node) logStarting() {

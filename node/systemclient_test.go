@@ -70,7 +70,7 @@ func withService(e *echoService) func(*Node) {
 }
 
 func (e *echoService) waitReady(t *testing.T) {
-	wiretest.Eventually(t, "the service subscribes", func() bool { return e.client.local.State().NumSubscriptions == 3 })
+	wiretest.Eventually(t, "the service subscribes", func() bool { return e.client.State().NumSubscriptions == 3 })
 }
 
 func TestSystemRequests(t *testing.T) {
@@ -184,14 +184,14 @@ func TestSystemOverload(t *testing.T) {
 		p.Send(strings.Repeat("PUB $SYS.REQ.ECHO nobody 1000\r\n"+payload+"\r\n", 100))
 	}
 	p.Sync()
-	if waiting := e.client.local.State().Pending; waiting > 2<<20 {
+	if waiting := e.client.State().Pending; waiting > 2<<20 {
 		t.Errorf("%d bytes are pending", waiting)
 	}
 	if n.Stats().StalledClients > 0 || n.Stats().SlowConsumers > 0 {
 		t.Errorf("after %v: %+v", time.Since(start), n.Stats())
 	}
 	close(e.block)
-	wiretest.Eventually(t, "the queued requests are handled", func() bool { return e.requests.Load() > 0 && e.client.local.State().Pending == 0 })
+	wiretest.Eventually(t, "the queued requests are handled", func() bool { return e.requests.Load() > 0 && e.client.State().Pending == 0 })
 	if e.requests.Load() == 10000 {
 		t.Error("nothing was dropped")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"shoal/node/certs"
 	"shoal/node/certs/certtest"
+	"shoal/node/warnings"
 	"shoal/wire/wiretest"
 )
 
@@ -28,16 +29,16 @@ func TestWarnings(t *testing.T) {
 	for range 2 {
 		n.Warn(WarnLogFile, "The disk is full")
 	}
-	n.checkWarnings(time.Now().Add(reminderInterval / 2))
+	n.checkWarnings(time.Now().Add(warnings.ReminderInterval / 2))
 	logged("The disk is full", 1)
-	n.checkWarnings(time.Now().Add(reminderInterval + time.Minute))
+	n.checkWarnings(time.Now().Add(warnings.ReminderInterval + time.Minute))
 	logged("The disk is full", 2)
 	if err := n.Reload(t.Context(), n.Options()); err != nil {
 		t.Fatal(err)
 	}
 	logged("The disk is full", 3)
 
-	if got := n.Warnings(); len(got) != 1 || got[0] != (Warning{WarnLogFile, "The disk is full"}) {
+	if got := n.Warnings(); len(got) != 1 || got[0] != (Warning{Kind: WarnLogFile, Text: "The disk is full"}) {
 		t.Errorf("warnings = %v", got)
 	}
 	n.EndWarning(WarnLogFile, "There is room again")

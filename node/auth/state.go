@@ -8,24 +8,28 @@ import (
 
 // IdentityState describes an [Identity] as plain data, without its secret and its permissions.
 type IdentityState struct {
-	User, Account string
+	User    string `state:"1"`
+	Account string `state:"2"`
 	// ConnectionType is the type of the client's connection.
-	ConnectionType string
+	ConnectionType string `state:"3"`
 	// Configured is set if an authenticator of this package issued the identity. NKey is set if User is a public key.
-	Configured, NKey bool
+	Configured bool `state:"4"`
+	NKey       bool `state:"5"`
 	// Proven is set if credentials established the identity. Mapped is set if a certificate identified the user.
-	Proven, Mapped bool
+	Proven bool `state:"6"`
+	Mapped bool `state:"7"`
 	// Restricted is set if the identity had permissions.
-	Restricted bool
+	Restricted bool `state:"8"`
 	// Digest is an HMAC of the configured secret of a proven user. Without the key, it is useless for guessing.
-	Digest []byte
+	Digest []byte `state:"9"`
 }
 
 // secretDigest recognizes a secret without holding it.
 type secretDigest struct{ key, sum []byte }
 
-// digestOf includes the user, so that two users with one password have different digests.
-func digestOf(key []byte, user, secret string) []byte {
+// Digest returns a keyed digest of a secret. It includes the user, so that two users with one password have
+// different digests.
+func Digest(key []byte, user, secret string) []byte {
 	mac := hmac.New(sha256.New, key)
 	name := sha256.Sum256([]byte(user))
 	mac.Write(name[:])
@@ -36,7 +40,7 @@ func digestOf(key []byte, user, secret string) []byte {
 // hasSecret reports whether the identity was issued for this configured secret.
 func (id *Identity) hasSecret(secret string) bool {
 	if d := id.restored; d != nil {
-		return hmac.Equal(d.sum, digestOf(d.key, id.User, secret))
+		return hmac.Equal(d.sum, Digest(d.key, id.User, secret))
 	}
 	return id.configured.Password == secret
 }
@@ -54,7 +58,7 @@ func (id *Identity) State(key []byte) *IdentityState {
 	if u := id.configured; u != nil {
 		s.Configured, s.NKey = true, u.NKey != ""
 		if id.proven && len(key) > 0 {
-			s.Digest = digestOf(key, id.User, u.Password)
+			s.Digest = Digest(key, id.User, u.Password)
 		}
 	}
 	return s

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"bytes"
+	"cmp"
 	"log/slog"
 	"net"
 	"time"
@@ -88,6 +89,7 @@ func (s *Server) newClient(nc net.Conn, web *webRequest) *client {
 	c := &client{server: s, options: wire.DefaultConnect, web: web, provisional: true}
 	if web != nil {
 		c.Via = web.forwarded
+		c.SkipGate(cmp.Or(web.user, web.password, web.token) != "") // cookies stay in this process, so the login does too
 	}
 	c.Open(s.broker, nc, c)
 	c.createNonce()

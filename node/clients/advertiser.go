@@ -17,6 +17,7 @@ type advertiser struct {
 	list      []string // nil until the node has had a peer
 	webList   []string // the same for WebSocket clients
 	withdrawn bool     // the lists leave out this server
+	outdated  bool     // the next refresh sends INFO in any case
 }
 
 // PeersChanged signals that [Host.PeerURLs] may have changed. It never blocks.
@@ -43,7 +44,8 @@ func (a *advertiser) run(ctx context.Context) {
 func (a *advertiser) refresh() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.update() {
+	if a.update() || a.outdated {
+		a.outdated = false
 		a.broadcast()
 	}
 }
@@ -151,4 +153,13 @@ func (a *advertiser) merge(own, peers, before []string) []string {
 // ConnectURLs returns the addresses that INFO advertises to TCP clients and to WebSocket clients, this server first.
 func (s *Server) ConnectURLs() (tcp, web []string) {
 	return slices.Clone(s.advertiser.get(false)), slices.Clone(s.advertiser.get(true))
+}
+
+// restore sets the lists that an earlier process has sent to the clients. They get an INFO if outdated is set.
+func (a *advertiser) restore(list, webList []string, outdated bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.outdated = outdated; !a.server.options().NoAdvertise {
+		a.list, a.webList = list, webList
+	}
 }

@@ -21,15 +21,17 @@ type client struct {
 
 	web       *webRequest // nil unless the client uses WebSocket
 	options   wire.ConnectOptions
-	connected bool   // CONNECT was accepted
-	hasInput  bool   // the first byte was seen
-	ponged    bool   // a PING that followed CONNECT was answered
-	nonce     string // the challenge for nkey users, or empty
+	connected bool        // CONNECT was accepted
+	hasInput  bool        // the first byte was seen
+	ponged    atomic.Bool // a PING that followed CONNECT was answered
+	nonce     string      // the challenge for nkey users, or empty
 
 	// unchecked holds credentials that the client sent but did not need, or nil. A reload may need them.
 	unchecked atomic.Pointer[auth.Credentials]
-	profile   atomic.Pointer[profile]
+	profile   atomic.Pointer[Profile]
 
+	// lostUnchecked is set if an earlier process had unchecked credentials of the client.
+	lostUnchecked atomic.Bool
 	// tlsFirst is set if the TLS handshake precedes INFO.
 	tlsFirst bool
 	// inProcess is set if the client has no socket and needs no TLS.
@@ -44,11 +46,11 @@ type client struct {
 	// moving is the progress of [Server.Move].
 	moving atomic.Int32
 
-	ticket   *throttle.Ticket // the client's entry in the lobby, until it logs in
-	loggedIn bool             // the client is admitted and has sent something
-
 	pingAlarm  transport.Alarm
 	loginAlarm transport.Alarm // ends a client that does not authenticate in time
+
+	ticket   *throttle.Ticket // the client's entry in the lobby, until it logs in
+	loggedIn bool             // the client is admitted and has sent something
 
 	// The broker's reload lock guards the fields below. Only a reload, or the reader while it blocks reloads,
 	// uses them.
@@ -57,8 +59,6 @@ type client struct {
 	// provisional is set until the client's first operation. Until then a reload replaces its identity
 	// freely.
 	provisional bool
-	// lostUnchecked is set if the client had unchecked credentials before it was restored.
-	lostUnchecked bool
 }
 
 // kind returns the name of the connection type in the log.
@@ -82,6 +82,14 @@ func (c *client) Inspect(b []byte) error {
 	if startsConnect(b) {
 		return nil
 	}
+	if err := c.admitWithoutConnect(b); err != nil {
+		return err
+	}
+	return c.Establish()
+}
+
+// admitWithoutConnect checks a client whose first bytes are b.
+func (c *client) admitWithoutConnect(b []byte) error {
 	c.server.broker.BlockReload()
 	defer c.server.broker.UnblockReload()
 	var cause error // for the log
@@ -124,9 +132,11 @@ func (c *client) Handle(op *wire.Op) error {
 func (c *client) Closed(e *transport.Ending, subscriptions int) {
 	c.server.engine.Alarms.Cancel(&c.pingAlarm)
 	c.server.engine.Alarms.Cancel(&c.loginAlarm)
-	if e.Reason != transport.ReasonDetached {
-		c.recordClosed(e, subscriptions)
+	if e.Reason == transport.ReasonMoved {
+		c.server.clients.remove(c)
+		return
 	}
+	c.recordClosed(e, subscriptions)
 	c.server.clients.remove(c)
 	level := e.Reason.Level()
 	if e.IsProbe() || e == tooManyClients && !c.server.refusalLogRate.Allow(time.Now(), e.Text) {
@@ -168,13 +178,18 @@ func (c *client) connect(op *wire.Op) error {
 		c.server.engine.Alarms.Set(&c.pingAlarm, time.Now().Add(first+rand.N(first/5+1)))
 	}
 	c.Connect(o)
+	c.Revise()
+	c.AfterOperation(c.Establish)
 	return nil
 }
 
 // handlePing answers PING. A second INFO follows the first PONG if the client's protocol version allows it.
 func (c *client) handlePing() {
-	first := c.connected && !c.ponged
-	c.ponged = c.ponged || c.connected
+	first := c.connected && !c.ponged.Load()
+	if first {
+		c.ponged.Store(true)
+		defer c.Revise()
+	}
 	if !first || c.options.Protocol < 1 {
 		c.Reply(pongLine)
 		return

@@ -79,3 +79,15 @@ func (c *client) recordClosed(e *transport.Ending, subscriptions int) {
 	c.server.closed.add(v, c.server.options().MaxClosedClients)
 	c.notifyClosed(e, &v)
 }
+
+// Closed returns the records of closed connections, the oldest first.
+func (s *Server) Closed() []Connection { return s.closed.all() }
+
+// RestoreClosed adds the records of an earlier process.
+func (s *Server) RestoreClosed(earlier []Connection) {
+	t := &s.closed
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.ring, t.next = append(earlier, t.latest(len(t.ring))...), 0
+	t.ring = t.latest(max(0, s.options().MaxClosedClients))
+}

@@ -14,36 +14,44 @@ import (
 // Connection describes an open or closed client connection.
 type Connection struct {
 	// ID is the number of the connection.
-	ID uint64
+	ID uint64 `state:"1"`
 	// IP and Port are the client's address. They are empty for a connection within the process.
-	IP   string
-	Port int
+	IP   string `state:"2"`
+	Port int    `state:"3"`
 	// Start is when the connection opened. LastActivity is the time of the last operation received or message
 	// sent.
-	Start, LastActivity time.Time
+	Start        time.Time `state:"4"`
+	LastActivity time.Time `state:"5"`
 	// Stop and Reason say when and why the connection ended. They are zero while it is open.
-	Stop   time.Time
-	Reason string
+	Stop   time.Time `state:"6"`
+	Reason string    `state:"7"`
 	// RTT is the last measured round trip time, or 0.
-	RTT time.Duration
+	RTT time.Duration `state:"8"`
 	// Pending is the number of bytes that wait to be written.
-	Pending int
+	Pending int `state:"9"`
 	// InMsgs to OutBytes count the messages and payload bytes that the server received and sent.
-	InMsgs, InBytes, OutMsgs, OutBytes uint64
+	InMsgs   uint64 `state:"10"`
+	InBytes  uint64 `state:"11"`
+	OutMsgs  uint64 `state:"12"`
+	OutBytes uint64 `state:"13"`
 	// Stalls counts how often the client was paused for a slow consumer.
-	Stalls uint64
+	Stalls uint64 `state:"14"`
 	// Subscriptions is the number of subscriptions, now or when the connection ended.
-	Subscriptions int
+	Subscriptions int `state:"15"`
 	// Name, Lang and Version come from the client's CONNECT.
-	Name, Lang, Version string
+	Name    string `state:"16"`
+	Lang    string `state:"17"`
+	Version string `state:"18"`
 	// User and Account name the client's user and account.
-	User, Account string
+	User    string `state:"19"`
+	Account string `state:"20"`
 	// WebSocket is set if the client uses WebSocket.
-	WebSocket bool
+	WebSocket bool `state:"21"`
 	// TLSVersion and TLSCipher are constants of crypto/tls, or 0 without TLS. TLSFirst is set if the
 	// handshake preceded INFO.
-	TLSVersion, TLSCipher uint16
-	TLSFirst              bool
+	TLSVersion uint16 `state:"22"`
+	TLSCipher  uint16 `state:"23"`
+	TLSFirst   bool   `state:"24"`
 	// Certificates is the client's chain, leaf first. It is nil for a closed connection.
 	Certificates []*x509.Certificate
 	// Subscribed lists the subscriptions of an open connection, if the query asks for them.
@@ -194,12 +202,12 @@ func (c *client) matches(q *ConnectionQuery) bool {
 
 // describe returns the client's description without the expensive fields: address and subscriptions.
 func (c *client) describe() *Connection {
-	s := c.snapshot()
+	s, p := c.State(), c.loadProfile()
 	v := &Connection{
 		ID:            s.ID,
 		Start:         s.Start,
 		LastActivity:  time.Unix(0, max(s.Start.UnixNano(), s.LastActive, s.LastSent)),
-		User:          displayUser(s.Identity, s.SentToken),
+		User:          c.user(),
 		Subscriptions: s.NumSubscriptions,
 		RTT:           s.RTT,
 		Pending:       s.Pending,
@@ -208,14 +216,14 @@ func (c *client) describe() *Connection {
 		OutMsgs:       s.OutMsgs,
 		OutBytes:      s.OutBytes,
 		Stalls:        s.Stalls,
-		Name:          s.Name,
-		Lang:          s.Lang,
-		Version:       s.Version,
-		Account:       s.Account,
-		WebSocket:     s.WebSocket,
+		Name:          p.Name,
+		Lang:          p.Lang,
+		Version:       p.Version,
+		Account:       c.Account(),
+		WebSocket:     c.web != nil,
 		TLSVersion:    s.TLSVersion,
 		TLSCipher:     s.TLSCipher,
-		TLSFirst:      s.TLSFirst,
+		TLSFirst:      s.TLSVersion != 0 && c.tlsFirst, // the reader writes tlsFirst until the handshake
 	}
 	if state := c.TLS(); state != nil {
 		v.Certificates = state.PeerCertificates

@@ -10,7 +10,7 @@
 //	page, total := s.Connections(clients.ConnectionQuery{})
 //	s.Close()
 //
-// [Server.Detach] turns a live connection into a socket and a [State]. [Server.Restore] continues it on another server.
+// In an upgrade, [Describe] turns a client into a [State], and [Server.RestoreClient] continues it in the new process.
 //
 // Start with accept.go, which takes a connection through its handshake. client.go and login.go continue with CONNECT.
 package clients

@@ -39,7 +39,7 @@ type Traits struct {
 
 func (c *client) traits() Traits {
 	p := c.loadProfile()
-	return Traits{c.IP(), p.name, p.lang, p.version, c.user(), c.web != nil}
+	return Traits{c.IP(), p.Name, p.Lang, p.Version, c.user(), c.web != nil}
 }
 
 // Resident describes a client for the decision whether to [Server.Move] it.

@@ -44,9 +44,6 @@ func testOptions(o Options) Options {
 	o.FirstPing, o.PingInterval, o.MaxPingsOut = time.Hour, time.Hour, 2
 	o.MaxConnections, o.MaxClosedClients = cmp.Or(o.MaxConnections, 1000), 10
 	o.MaxPayload, o.SystemAccount = 1<<20, pubsub.SystemAccount
-	if o.StateKey == nil {
-		o.StateKey = bytes.Repeat([]byte("k"), minStateKey)
-	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return o
 }

@@ -109,7 +109,8 @@ func (c *client) applyIdentity(opts *Options, id *auth.Identity) (done bool, err
 		c.logInAnonymously(opts)
 	}
 	if err == nil {
-		c.admitted, c.provisional, c.lostUnchecked = true, false, false
+		c.admitted, c.provisional = true, false
+		c.lostUnchecked.Store(false)
 	}
 	return true, err
 }

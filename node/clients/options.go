@@ -27,9 +27,6 @@ type Authenticator interface {
 	Renew(id *auth.Identity) *auth.Identity
 }
 
-// minStateKey is the minimum length of [Options.StateKey].
-const minStateKey = 32
-
 // defaultFirstPing is the default of [Options.FirstPing].
 const defaultFirstPing = 2 * time.Second
 
@@ -55,9 +52,6 @@ type Options struct {
 	AuthTimeout time.Duration
 	// LoginLimiter slows down addresses whose logins fail; it defaults to a new limiter.
 	LoginLimiter *auth.Limiter
-	// StateKey is a random secret of at least 32 bytes, which protects the digests in a [State]. Only
-	// [Server.Detach] and [Server.Restore] need it. Both servers must have the same key.
-	StateKey []byte
 
 	// FirstPing is the delay between CONNECT and the first PING, plus up to a fifth; it defaults to 2 s. This PING
 	// measures the round trip, so busy clients get it too.
@@ -89,9 +83,6 @@ func (o Options) Validate() error {
 		checkPositive("auth_timeout", o.AuthTimeout), checkPositive("ping_interval", o.PingInterval),
 		checkPositive("ping_max", o.MaxPingsOut), checkPositive("FirstPing", cmp.Or(o.FirstPing, defaultFirstPing))); err != nil {
 		return err
-	}
-	if n := len(o.StateKey); n > 0 && n < minStateKey {
-		return fmt.Errorf("StateKey: it has %d bytes, want at least %d", n, minStateKey)
 	}
 	if o.TLS != nil {
 		if err := o.TLS.Validate(); err != nil {

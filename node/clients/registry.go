@@ -190,13 +190,3 @@ func (s *Server) Stats() Stats {
 	defer r.mu.Unlock()
 	return Stats{len(r.byID), s.totalConnections.Load(), r.loggedIn >= r.max}
 }
-
-// refusal returns the reason why add would certainly refuse a client now, or nil.
-func (r *registry) refusal() *transport.Ending {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if e := cmp.Or(r.closed, r.suspended); e != nil || r.loggedIn < r.max {
-		return e
-	}
-	return tooManyClients
-}

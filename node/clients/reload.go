@@ -120,7 +120,7 @@ func (c *client) renew(opts *Options, id *auth.Identity, account string) (*auth.
 	}
 	credentials := c.unchecked.Load()
 	if credentials == nil {
-		if renewed := a.Renew(id); renewed != nil || id.Proven() || c.lostUnchecked {
+		if renewed := a.Renew(id); renewed != nil || id.Proven() || c.lostUnchecked.Load() {
 			return renewed, renewed != nil
 		}
 		credentials = &auth.Credentials{Certificate: c.Certificate(), ConnectionType: c.connectionType()}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -40,6 +41,7 @@ type Server struct {
 
 	port        *transport.Port // nil before Listen
 	acceptor    transport.Acceptor
+	accepting   atomic.Int64            // accept loops and HTTP connections that may still produce a client
 	webPort     *webPort                // nil without WebSocket
 	webRequests throttle.Lobby          // connections to webPort that are not clients yet
 	advertised  atomic.Pointer[address] // the client port as INFO shows it
@@ -82,13 +84,16 @@ func (s *Server) options() *Options { return s.opts.Load() }
 
 // Listen binds the ports. The kernel refuses connections until [Server.Serve]. An error about the WebSocket port is
 // a [*WebSocketListenError].
-func (s *Server) Listen(ctx context.Context) error {
+func (s *Server) Listen(ctx context.Context) error { return s.Inherit(ctx, nil, nil) }
+
+// Inherit is Listen with the listeners of another process. It binds the ports whose file is nil.
+func (s *Server) Inherit(ctx context.Context, tcp, web *os.File) error {
 	o := s.options()
-	port, err := reserve(ctx, o.Host, o.Port)
+	port, err := reserve(ctx, o.Host, o.Port, tcp)
 	if err != nil {
 		return err
 	}
-	if s.webPort, err = s.reserveWebPort(ctx); err != nil {
+	if s.webPort, err = s.reserveWebPort(ctx, web); err != nil {
 		port.Close()
 		return &WebSocketListenError{err}
 	}
@@ -97,7 +102,10 @@ func (s *Server) Listen(ctx context.Context) error {
 	return nil
 }
 
-func reserve(ctx context.Context, host string, port int) (*transport.Port, error) {
+func reserve(ctx context.Context, host string, port int, inherited *os.File) (*transport.Port, error) {
+	if inherited != nil {
+		return transport.InheritPort(inherited)
+	}
 	number := strconv.Itoa(max(port, 0))
 	p, err := transport.Reserve(ctx, host, number)
 	if err != nil {
@@ -129,11 +137,26 @@ func (s *Server) Serve(ctx context.Context) error {
 		}
 		return fmt.Errorf("listen on %s: %w", s.port.Addr, err)
 	}
-	s.engine.Goroutines.Go(func() { s.acceptor.Run(ctx, s.engine.WithSpareFile(listener), s.log, "client", s.accept) })
+	s.beginAccepting()
+	go func() {
+		defer s.endAccepting()
+		s.acceptor.Run(ctx, s.engine.WithSpareFile(listener), s.log, "client", s.accept)
+	}()
 	if s.webPort != nil {
 		return s.webPort.listen(ctx)
 	}
 	return nil
+}
+
+// beginAccepting counts a goroutine that may produce clients, until it calls endAccepting.
+func (s *Server) beginAccepting() {
+	s.engine.Goroutines.Add(1)
+	s.accepting.Add(1)
+}
+
+func (s *Server) endAccepting() {
+	s.accepting.Add(-1)
+	s.engine.Goroutines.Done()
 }
 
 // Stuck reports whether one new connection has been blocking the client port for too long.

@@ -107,7 +107,6 @@ func TestInvalidOptions(t *testing.T) {
 		"auth_timeout":            func(o *Options) { o.AuthTimeout = 0 },
 		"ping_interval":           func(o *Options) { o.PingInterval = -1 },
 		"ping_max":                func(o *Options) { o.MaxPingsOut = 0 },
-		"StateKey":                func(o *Options) { o.StateKey = []byte("short") },
 		"FirstPing":               func(o *Options) { o.FirstPing = -1 },
 		"tls":                     func(o *Options) { o.TLS = &transport.TLSOptions{} },
 		"websocket tls":           func(o *Options) { o.WebSocket.NoTLS = false },

@@ -1,90 +1,129 @@
 package clients
 
 import (
-	"cmp"
-	"encoding/base64"
 	"errors"
 	"math"
+	"math/rand/v2"
+	"time"
 
 	"shoal/node/auth"
 	"shoal/node/pubsub"
+	"shoal/node/transport"
 	"shoal/wire"
 )
 
-// State describes a client as plain data. It has no password, token, signature or cookie. Its unread and unsent
-// bytes do contain messages.
+// State is what this package adds to a client's session. It has no password, token, signature or cookie.
 type State struct {
-	pubsub.ClientState
-
-	// Identity is the client's user, or nil without authentication.
-	Identity *auth.IdentityState
+	// Profile is nil before CONNECT. Identity is nil without authentication.
+	Profile  *Profile            `state:"1"`
+	Identity *auth.IdentityState `state:"2"`
+	Account  string              `state:"3"`
 	// Provisional is set if the client has not completed an operation yet.
-	Provisional bool
+	Provisional bool `state:"4"`
 	// Nonce is the challenge from the first INFO.
-	Nonce string
-	// SentToken is set if CONNECT had a token. SentUnchecked is set if it had credentials that were not needed.
-	SentToken, SentUnchecked bool
-
-	// Name, Lang, Version and Protocol come from CONNECT.
-	Name, Lang, Version string
-	Protocol            int
+	Nonce string `state:"5"`
+	// SentUnchecked is set if CONNECT had credentials that were not needed.
+	SentUnchecked bool `state:"6"`
 	// Ponged is set once a PING after CONNECT was answered. AcceptsInfo is set if the client gets INFO updates.
-	Ponged, AcceptsInfo bool
-
+	Ponged      bool `state:"7"`
+	AcceptsInfo bool `state:"8"`
 	// WebSocket and InProcess say how the client is connected. TLSFirst is set if TLS preceded INFO.
-	WebSocket, InProcess, TLSFirst bool
+	WebSocket bool `state:"9"`
+	InProcess bool `state:"10"`
+	TLSFirst  bool `state:"11"`
+	// Via precedes the client's address in the log.
+	Via string `state:"12"`
 }
 
-// snapshot returns the part of the state that any goroutine may read. [Server.Detach] adds the rest.
-func (c *client) snapshot() State {
-	p := c.loadProfile()
-	s := State{
-		ClientState: pubsub.ClientState{SessionState: c.State(), Account: c.Account()},
-		Identity:    c.Identity().State(nil),
-		Nonce:       c.nonce,
-		SentToken:   p.token,
-		Name:        p.name,
-		Lang:        p.lang,
-		Version:     p.version,
-		AcceptsInfo: c.acceptsInfo.Load(),
-		WebSocket:   c.web != nil,
-		InProcess:   c.inProcess,
+// Describe returns the state of a client whose handshake is over. key is a random secret for the digest of the user's
+// password. The same key must be given to [Server.RestoreClient].
+func Describe(session *pubsub.Session, key []byte) *State {
+	c := session.Handler().(*client)
+	return &State{
+		Profile: c.profile.Load(), Identity: c.Identity().State(key), Account: c.Account(),
+		Provisional: c.Stage() == pubsub.Arriving, Nonce: c.nonce, SentUnchecked: c.lostUnchecked.Load() || c.unchecked.Load() != nil,
+		Ponged: c.ponged.Load(), AcceptsInfo: c.acceptsInfo.Load(),
+		WebSocket: c.web != nil, InProcess: c.inProcess, TLSFirst: c.tlsFirst, Via: c.Via,
 	}
-	s.TLSFirst = s.TLSVersion != 0 && c.tlsFirst // the reader writes tlsFirst until the handshake
-	return s
 }
 
-// Validate returns an error that names the first missing or invalid field.
-func (s *State) Validate() error {
-	if err := cmp.Or(s.ClientState.Validate(), s.Identity.Validate()); err != nil {
-		return err
+// RestoreClient continues a client of another process. The options decide about it as in [Server.Reload]: a client that
+// they do not admit is restored and then disconnected. An error means that the state is invalid.
+func (s *Server) RestoreClient(from pubsub.Inherited, state *State, key []byte) (*pubsub.Session, error) {
+	switch err := state.Identity.Validate(); {
+	case err != nil:
+		return nil, err
+	case state.Provisional && (state.Profile != nil || len(from.Changes.Subscriptions) > 0):
+		return nil, errors.New("clients: invalid state: Provisional is set for a client that has sent operations")
+	case state.WebSocket && s.webPort == nil:
+		return nil, errors.New("clients: invalid state: WebSocket is set, but there is no such port")
 	}
-	var problem string
-	switch {
-	case s.Provisional && (s.Connected || len(s.Subscriptions) > 0 || s.Identity != nil && s.Identity.Proven):
-		problem = "Provisional is set for a client that has sent operations"
-	case s.Nonce != "" && len(s.Nonce) != base64.RawURLEncoding.EncodedLen(nonceBytes):
-		problem = "Nonce has the wrong length"
-	case s.Protocol < 0 || s.Protocol > 1:
-		problem = "Protocol is not 0 or 1"
-	case s.Ponged && !s.Connected:
-		problem = "Ponged is set without Connected"
-	case s.AcceptsInfo && !s.Ponged:
-		problem = "AcceptsInfo is set without Ponged"
-	case s.TLSFirst && s.TLSVersion == 0:
-		problem = "TLSFirst is set without TLSVersion"
-	case s.WebSocket:
-		problem = "WebSocket clients cannot be restored"
-	case mayHoldConnect(s.Unread):
-		problem = "Unread has a CONNECT or an invalid operation"
-	default:
-		return nil
+	c := s.clientFrom(state)
+	var connect *wire.ConnectOptions
+	if c.connected {
+		connect = &c.options
 	}
-	return errors.New("clients: invalid state: " + problem)
+	stage := pubsub.Established
+	if c.provisional {
+		stage = pubsub.Arriving
+	}
+	if err := c.Restore(s.broker, c, from, connect, stage); err != nil {
+		return nil, err
+	}
+	if from.Changes.ID == 0 {
+		s.totalConnections.Add(1)
+	}
+	c.readmit(state.Identity.Identity(key), state.Account)
+	c.Apply(from.Changes)
+	// The pings of all clients would otherwise fall on the same moment.
+	if wait := c.pingInterval(s.options()); c.connected {
+		if from.Changes.LastPing.IsZero() {
+			wait = min(wait, 2*s.options().FirstPing)
+		}
+		s.engine.Alarms.Set(&c.pingAlarm, time.Now().Add(wait-rand.N(wait/2+1)))
+	}
+	c.run(c.AwaitTurn)
+	return &c.Session, nil
 }
 
-// mayHoldConnect reports whether a client's unread bytes include any part of a CONNECT, or cannot be parsed.
-func mayHoldConnect(b []byte) bool {
+func (s *Server) clientFrom(state *State) *client {
+	c := &client{server: s, options: wire.DefaultConnect, nonce: state.Nonce, tlsFirst: state.TLSFirst, inProcess: state.InProcess}
+	c.provisional, c.hasInput, c.admitted, c.Via = state.Provisional, !state.Provisional, !state.Provisional, state.Via
+	if p := state.Profile; p != nil {
+		c.connected, c.options = true, p.options()
+		c.profile.Store(p)
+	}
+	if state.WebSocket {
+		c.web = new(webRequest)
+	}
+	c.ponged.Store(state.Ponged)
+	c.acceptsInfo.Store(state.AcceptsInfo)
+	c.lostUnchecked.Store(state.SentUnchecked)
+	return c
+}
+
+// readmit registers a restored client and renews its identity, or ends it.
+func (c *client) readmit(earlier *auth.Identity, account string) {
+	s := c.server
+	s.broker.BlockReload()
+	defer s.broker.UnblockReload()
+	if refused := s.clients.add(c); refused != nil {
+		s.engine.Goroutines.Add(1) // for run
+		c.End(refused)
+	} else if !c.provisional {
+		s.clients.confirm(c) // if this fails, the eviction ends the client
+		if id, ok := c.renew(s.options(), earlier, account); !ok {
+			c.End(revoked)
+		} else if refused, ok := errors.AsType[*transport.Ending](c.Login(id)); ok {
+			c.End(refused)
+		}
+	}
+	c.activate()
+}
+
+// MayHoldConnect reports whether a client's unread bytes include any part of a CONNECT, or cannot be parsed.
+// They may then contain a password, and must not become part of a state.
+func MayHoldConnect(b []byte) bool {
 	p := wire.Parser{Role: wire.FromClient, Headers: true, MaxControlLine: math.MaxInt32, MaxPayload: math.MaxInt32}
 	for len(b) > 0 && !startsConnect(b) {
 		n, err := p.Next(b)

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -55,12 +56,12 @@ func (e *WebSocketListenError) Error() string { return "websocket: " + e.Err.Err
 func (e *WebSocketListenError) Unwrap() error { return e.Err }
 
 // reserveWebPort binds the WebSocket port. It returns nil if none is configured.
-func (s *Server) reserveWebPort(ctx context.Context) (*webPort, error) {
+func (s *Server) reserveWebPort(ctx context.Context, inherited *os.File) (*webPort, error) {
 	o := s.options().WebSocket
 	if o == nil {
 		return nil, nil
 	}
-	port, err := reserve(ctx, o.Host, o.Port)
+	port, err := reserve(ctx, o.Host, o.Port, inherited)
 	if err != nil {
 		return nil, err
 	}
@@ -97,11 +98,13 @@ func (p *webPort) listen(running context.Context) error {
 	if s.options().WebSocket.TLS != nil {
 		listener = tls.NewListener(listener, &tls.Config{GetConfigForClient: p.config})
 	}
-	s.engine.Goroutines.Go(func() {
-		if err := p.http.Serve(listener); !errors.Is(err, http.ErrServerClosed) && running.Err() == nil {
+	s.beginAccepting()
+	go func() {
+		defer s.endAccepting()
+		if err := p.http.Serve(listener); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) && running.Err() == nil {
 			s.log.Error("Cannot accept WebSocket clients any more", "error", err)
 		}
-	})
+	}()
 	return nil
 }
 
@@ -121,13 +124,13 @@ func (p *webPort) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 func (p *webPort) trackConn(nc net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:
-		p.server.engine.Goroutines.Add(1)
+		p.server.beginAccepting()
 		p.addRequest(nc)
 	case http.StateHijacked:
 		p.removeRequest(nc)
 	case http.StateClosed:
 		p.removeRequest(nc)
-		p.server.engine.Goroutines.Done()
+		p.server.endAccepting()
 	}
 }
 
@@ -183,7 +186,7 @@ func (p *webPort) upgrade(w http.ResponseWriter, r *http.Request) {
 	}
 	nc, hijacked, err := transport.AcceptWebSocket(w, r, o.Compression)
 	if hijacked {
-		defer p.server.engine.Goroutines.Done() // see trackConn
+		defer p.server.endAccepting() // see trackConn
 	}
 	if err != nil {
 		p.logRefusal(r, slog.LevelDebug, err)

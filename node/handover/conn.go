@@ -110,7 +110,7 @@ func (c *Conn) write(m Message, sockets []syscall.Conn) error {
 // files.
 func (c *Conn) Receive(kind string, v any) ([]*os.File, error) {
 	m, err := c.Next()
-	switch {
+	switch raw, isRaw := v.(*[]byte); {
 	case err != nil:
 		err = fmt.Errorf("wait for %q: %w", kind, err)
 	case m.Kind == kindRefusal:
@@ -119,6 +119,8 @@ func (c *Conn) Receive(kind string, v any) ([]*os.File, error) {
 		err = fmt.Errorf("the server uses %.100q, which the other release lacks; drain and restart it instead", m.Requires[0])
 	case m.Kind != kind:
 		err = fmt.Errorf("the other process sent %.40q in place of %q", m.Kind, kind)
+	case isRaw:
+		*raw = m.Body // the state of streams is too large for another copy
 	case v != nil:
 		err = Unmarshal(m.Body, v)
 	}

@@ -114,12 +114,9 @@ func hasFixedName(info *wire.ServerInfo) bool {
 	return !info.ClusterDynamic
 }
 
-// restore applies the name from the state of a route. For the first route it replaces any generated name, which no
-// peer has seen.
-func (c *clusterName) restore(name string, fixed, first bool) {
+// restore sets the name that an earlier process has agreed on.
+func (c *clusterName) restore(name string, fixed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.fixed && (first || fixed || name > c.name) {
-		c.name, c.fixed = name, fixed
-	}
+	c.name, c.fixed = name, fixed
 }

@@ -65,8 +65,7 @@ func (m *Mesh) Routes(withInterest bool) []RouteInfo {
 }
 
 func (r *route) describe() RouteInfo {
-	s := r.state(pubsub.RouteState{SessionState: r.State(), Scope: r.Scope()})
-	peer := &s.Info
+	s, peer := r.State(), r.peer()
 	ip, port := r.address()
 	info := RouteInfo{
 		ID:            s.ID,
@@ -74,8 +73,8 @@ func (r *route) describe() RouteInfo {
 		RemoteName:    displayName(peer),
 		Shoal:         isShoal(peer),
 		Version:       peer.Version,
-		Solicited:     s.Dialed != "",
-		Configured:    s.Configured,
+		Solicited:     r.attempt != nil,
+		Configured:    r.attempt != nil && r.attempt.configured,
 		IP:            ip,
 		Port:          port,
 		Start:         s.Start,
@@ -87,11 +86,11 @@ func (r *route) describe() RouteInfo {
 		OutMsgs:       s.OutMsgs,
 		OutBytes:      s.OutBytes,
 		Subscriptions: s.NumSubscriptions,
-		Account:       s.Scope.Account,
-		Compression:   s.Compression,
+		Account:       r.Scope().Account,
+		Compression:   r.compression,
 		Import:        peer.Import,
 		Export:        peer.Export,
-		Synchronized:  s.Synchronized,
+		Synchronized:  r.synced.Load(),
 		LastActivity:  time.Unix(0, s.LastActive),
 	}
 	if hasStartTime(peer) {

@@ -19,8 +19,8 @@
 // A route is a connection to a peer, which is a shoal node or a nats-server. Package pubsub handles its messages and
 // interest, and this package handles everything else. Two servers have one route, or a pool over which they spread
 // their accounts (pool.go). If both dial at once, only one of them decides which connection stays (handshake.go).
-// Shoal nodes prove the cluster password without sending it (challenge.go). A route can move to another mesh as plain
-// data (state.go).
+// Shoal nodes prove the cluster password without sending it (challenge.go). An upgrade moves the routes to the mesh of
+// the new process (handover.go).
 //
 // # Finding peers
 //

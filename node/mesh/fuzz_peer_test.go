@@ -121,7 +121,7 @@ func runPeerInput(t *testing.T, input, choices []byte) {
 	}
 	publish()
 	owed := "none"
-	for _, a := range m.broker.AccountStates() {
+	for _, a := range m.broker.Snapshot(new(pubsub.Stats)).Accounts {
 		if len(a.Replies) > 0 {
 			owed = a.Replies[0].Subject
 			break

@@ -23,6 +23,12 @@ func (m *Mesh) Listen(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", addr, err)
 	}
+	m.setListener(l)
+	return nil
+}
+
+func (m *Mesh) setListener(l net.Listener) {
+	o := &m.options().Cluster
 	m.listener = l
 	m.routeHost, m.routePort = o.Host, m.listener.Addr().(*net.TCPAddr).Port
 	if o.Advertise != "" {
@@ -33,7 +39,6 @@ func (m *Mesh) Listen(ctx context.Context) error {
 		}
 	}
 	m.members.encrypted = !o.NoGossip && len(m.gossipKeys(o)) > 0
-	return nil
 }
 
 // Start accepts and dials peers until running ends. The cluster port must be open. Start waits for the interest of
@@ -57,14 +62,14 @@ func (m *Mesh) Start(running context.Context) error {
 		switch err := m.members.start(running); {
 		case err == nil:
 			m.engine.Goroutines.Go(func() { m.members.run(running) })
-		case len(opts.Join) > 0:
+		case len(opts.Join) > 0 && m.inherited == nil:
 			return fmt.Errorf("gossip: %w", err)
 		default:
 			m.log.Warn("This node does not gossip", "error", err)
 		}
 	}
-	for _, r := range m.routes.perPeer() {
-		m.rememberPeer(r) // gossip does not know restored routes yet
+	if m.inherited != nil {
+		m.resume()
 	}
 	if text := m.openPortWarning(m.listener.Addr().(*net.TCPAddr)); text != "" {
 		m.log.Warn(text)
@@ -72,8 +77,10 @@ func (m *Mesh) Start(running context.Context) error {
 	m.engine.Goroutines.Go(func() { m.peerLog.run(running) })
 	m.engine.Goroutines.Go(func() { m.acceptRoutes(running) })
 	m.engine.Goroutines.Go(func() { m.runDialer(running) })
-	m.readiness.wait(running, opts.ReadyTimeout)
-	m.SetState(membership.Active)
+	if m.inherited == nil {
+		m.readiness.wait(running, opts.ReadyTimeout)
+		m.SetState(membership.Active)
+	}
 	return nil
 }
 

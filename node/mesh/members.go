@@ -17,17 +17,18 @@ import (
 // members connects the mesh to gossip. Gossip suggests which servers to dial and which routes to probe. Only
 // a route's own ping decides whether it is closed.
 type members struct {
-	mesh      *Mesh
-	cluster   atomic.Pointer[membership.Cluster] // nil without gossip
-	packets   net.PacketConn
-	local     bool        // gossip stays on this machine; set before gossip starts
-	encrypted bool        // gossip is encrypted; set by Listen
-	route     string      // the cluster address that gossip advertises; set before gossip starts
-	settled   atomic.Bool // the initial members have been added to the targets
-	idle      idlePinger
-	missing   missing
-	drift     driftLog
-	alone     alone
+	mesh        *Mesh
+	cluster     atomic.Pointer[membership.Cluster] // nil without gossip
+	packets     net.PacketConn
+	predecessor *membership.Snapshot // the gossip of the process before an upgrade, or nil
+	local       bool                 // gossip stays on this machine; set before gossip starts
+	encrypted   bool                 // gossip is encrypted; set by Listen
+	route       string               // the cluster address that gossip advertises; set before gossip starts
+	settled     atomic.Bool          // the initial members have been added to the targets
+	idle        idlePinger
+	missing     missing
+	drift       driftLog
+	alone       alone
 }
 
 // membersInterval is how often the members are checked if gossip signals no change.
@@ -50,9 +51,11 @@ func (g *members) start(ctx context.Context) error {
 	}
 	g.route = net.JoinHostPort(advertise.Addr().String(), strconv.Itoa(int(advertise.Port())))
 	addr := net.JoinHostPort(host, strconv.Itoa(m.clusterPort()))
-	if g.packets, err = m.network.ListenPacket(ctx, "udp", addr); err != nil {
-		m.log.Warn("Gossip has no UDP port, and goes over TCP", "error", err)
-		g.packets = nil
+	if g.packets == nil {
+		if g.packets, err = m.network.ListenPacket(ctx, "udp", addr); err != nil {
+			m.log.Warn("Gossip has no UDP port, and goes over TCP", "error", err)
+			g.packets = nil
+		}
 	}
 	var client string
 	if urls, _ := m.host.ClientURLs(); len(urls) > 0 && !opts.NoAdvertise {
@@ -73,6 +76,7 @@ func (g *members) start(ctx context.Context) error {
 		Keys:           keys,
 		SaveKeys:       opts.KeepGossipKeys,
 		Packets:        g.packets,
+		Predecessor:    g.predecessor,
 		Dial:           m.dialGossip,
 		ReachedByPeers: m.isReachedByPeers,
 		OnStop:         func() { m.fail(errGossipStopped) },
@@ -250,12 +254,10 @@ func (g *members) markLeaving(id string) {
 
 // close ends gossip.
 func (g *members) close() {
-	c := g.cluster.Load()
-	if c == nil {
-		return
-	}
-	if err := c.Close(); err != nil {
-		g.mesh.log.Debug("Cannot close gossip", "error", err)
+	if c := g.cluster.Load(); c != nil {
+		if err := c.Close(); err != nil {
+			g.mesh.log.Debug("Cannot close gossip", "error", err)
+		}
 	}
 	if g.packets != nil {
 		g.packets.Close()
@@ -266,6 +268,9 @@ func (g *members) close() {
 // the source address towards the peers.
 func (g *members) advertise(ctx context.Context) (netip.AddrPort, error) {
 	m := g.mesh
+	if g.predecessor != nil {
+		return netip.ParseAddrPort(g.predecessor.Gossip) // members refuse a new address for a known ID
+	}
 	host := m.routeHost
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
 		var ok bool

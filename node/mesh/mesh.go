@@ -41,11 +41,12 @@ type Mesh struct {
 	network Network
 	log     *slog.Logger
 
-	id      string
-	name    string // the configured name, or the ID
-	start   time.Time
-	cluster clusterName
-	failed  atomic.Bool // the mesh has called Host.Fail
+	id        string
+	name      string // the configured name, or the ID
+	start     time.Time
+	cluster   clusterName
+	failed    atomic.Bool // the mesh has called Host.Fail
+	inherited *State      // nil unless the mesh continues that of another process
 
 	listener   net.Listener // nil without a cluster port
 	routeHost  string       // the advertised address

@@ -18,7 +18,6 @@ const soleSlot = "0"
 type link struct {
 	routes map[string]*route // by slot
 	pool   *pool             // nil unless this server dials the pool
-	paused bool              // a route was detached, so its slot must stay empty
 }
 
 // pool is the state for dialing the routes of a pool.

@@ -22,9 +22,11 @@ func (r *readiness) init(m *Mesh) {
 // check marks the mesh as ready if it is synchronized.
 func (r *readiness) check() {
 	if r.mesh.Synchronized() {
-		r.once.Do(func() { close(r.ready) })
+		r.markReady()
 	}
 }
+
+func (r *readiness) markReady() { r.once.Do(func() { close(r.ready) }) }
 
 // wait returns when the node is ready, or after the given time.
 func (r *readiness) wait(ctx context.Context, timeout time.Duration) {

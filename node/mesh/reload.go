@@ -51,15 +51,7 @@ func (m *Mesh) reloadCluster(ctx context.Context, old, opts *ClusterOptions) {
 	newPassword := opts.User != old.User || opts.Password != old.Password
 	// Negotiated settings need a new handshake.
 	renegotiate := (opts.TLS == nil) != (old.TLS == nil) || opts.Compression != old.Compression || opts.PoolSize != old.PoolSize
-	for _, r := range m.routes.connections() {
-		switch {
-		case renegotiate:
-			r.End(&transport.Ending{Reason: transport.ReasonRouteRemoved})
-		case r.EndUnpinned(opts.TLS):
-		case newPassword && r.attempt == nil:
-			r.End(&transport.Ending{Reason: transport.ReasonAuthFailure})
-		}
-	}
+	m.endOutdatedRoutes(renegotiate, newPassword)
 	for _, s := range m.streams.list() {
 		if s.isRevoked(opts) {
 			s.Close()
@@ -79,6 +71,19 @@ func (m *Mesh) reloadCluster(ctx context.Context, old, opts *ClusterOptions) {
 	}
 	if err := m.reloadGossipKeys(ctx, c.Keyring(), old, opts); err != nil {
 		m.log.Warn("The gossip keys were not updated, reload again when all servers are up", "error", err)
+	}
+}
+
+// endOutdatedRoutes ends the routes that new options do not admit.
+func (m *Mesh) endOutdatedRoutes(renegotiate, newPassword bool) {
+	for _, r := range m.routes.connections() {
+		switch {
+		case renegotiate:
+			r.End(&transport.Ending{Reason: transport.ReasonRouteRemoved})
+		case r.EndUnpinned(m.options().Cluster.TLS):
+		case newPassword && r.attempt == nil:
+			r.End(&transport.Ending{Reason: transport.ReasonAuthFailure})
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"sync"
@@ -343,19 +344,20 @@ func (t *requests) advance(id string, number uint64) bool {
 	return true
 }
 
-// numbers returns the number of this server's last request, and that of a peer's last verified request.
-func (t *requests) numbers(id string) (own, peer uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.number, t.lastNumber[id]
-}
-
-// restore continues from the results of numbers. It never lowers a number.
-func (t *requests) restore(id string, own, peer uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.number, t.lastNumber[id] = max(t.number, own), max(t.lastNumber[id], peer)
-}
-
 // maxRequesters limits the servers whose last request number is kept. Every restart adds an ID.
 const maxRequesters = 4096
+
+// numbers returns the number of this server's last request, and those of the peers' last verified requests.
+func (t *requests) numbers() (own uint64, peers map[string]uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.number, maps.Clone(t.lastNumber)
+}
+
+// restore continues from the results of numbers. It skips the numbers that the old process may have used since.
+func (t *requests) restore(own uint64, peers map[string]uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.number = own + maxPending
+	maps.Copy(t.lastNumber, peers)
+}

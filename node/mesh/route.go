@@ -43,7 +43,6 @@ type route struct {
 
 	remote     atomic.Pointer[wire.ServerInfo] // the peer's last INFO, or nil before the first
 	registered atomic.Bool
-	detaching  atomic.Bool
 	synced     atomic.Bool // the peer's initial interest has arrived
 	leaving    atomic.Bool // the peer has said goodbye
 
@@ -72,10 +71,12 @@ func (r *route) start() {
 			return err
 		}
 		r.greet()
-		if r.attempt != nil {
-			return nil
+		if r.attempt == nil {
+			if err := r.awaitFirstLine(); err != nil {
+				return err
+			}
 		}
-		return r.awaitFirstLine()
+		return r.Establish()
 	})
 }
 
@@ -201,8 +202,10 @@ func (r *route) Closed(e *transport.Ending, _ int) {
 	m.engine.Alarms.Cancel(&r.handshake)
 	m.engine.Alarms.Cancel(&r.probing.alarm)
 	r.ticket.Leave()
-	if e.Reason == transport.ReasonDetached {
-		return // Mesh.Detach removes the route
+	if e.Reason == transport.ReasonMoved {
+		m.routes.unregister(r)
+		m.routes.forget(r)
+		return
 	}
 	m.routes.remove(r)
 	r.LogClosed("Router", r.closeLevel(e.Reason.Level(), e))
@@ -234,6 +237,7 @@ func (r *route) handlePong() {
 		}
 	}
 	if !r.synced.Swap(true) {
+		r.Revise()
 		r.mesh.readiness.check()
 		r.mesh.routes.fillPool(r)
 		r.mesh.wakeDialer()
@@ -242,6 +246,7 @@ func (r *route) handlePong() {
 
 // update applies a later INFO in which the peer describes itself.
 func (r *route) update(info *wire.ServerInfo) error {
+	defer r.Revise()
 	stops := info.Shoal != nil && info.Shoal.Leaving
 	if stops {
 		r.mesh.targets.markStopped(time.Now(), info.ID)

@@ -111,7 +111,7 @@ func (t *routes) inSlot(id, slot string) *route {
 	return nil
 }
 
-// forget deletes a connection that stays open as a stream or a detached socket.
+// forget deletes a connection that stays open as a stream or in another process.
 func (t *routes) forget(r *route) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -258,7 +258,7 @@ func (t *routes) takeDue(now time.Time) (list []attempt, next time.Time) {
 	defer t.mu.Unlock()
 	for _, l := range t.links {
 		p := l.pool
-		if p == nil || l.paused || len(p.dialing) > 0 {
+		if p == nil || len(p.dialing) > 0 {
 			continue
 		}
 		for index := range p.size {
@@ -296,19 +296,4 @@ func (t *routes) poolDialed(id string, index int, ok bool) {
 	p.failures = min(p.failures+1, 6)
 	wait := minBackoff << p.failures
 	p.next = time.Now().Add(wait + rand.N(wait/5))
-}
-
-// pausePool stops or resumes dialing the missing routes of a peer's pool.
-func (t *routes) pausePool(id string, paused bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if l := t.links[id]; l != nil {
-		l.paused = paused
-	}
-}
-
-func (t *routes) isClosed() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.closed != nil
 }

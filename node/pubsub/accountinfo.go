@@ -26,7 +26,7 @@ type AccountInfo struct {
 // Accounts describes the configured accounts, sorted by name.
 func (b *Broker) Accounts() []AccountInfo {
 	configured := b.options().Accounts
-	list := slices.DeleteFunc(b.describeAccounts(), func(a AccountInfo) bool { return !b.accounts.has(a.Name) })
+	list := slices.DeleteFunc(b.AllAccounts(), func(a AccountInfo) bool { return !b.accounts.has(a.Name) })
 	for k := range list {
 		if i := slices.IndexFunc(configured, func(o AccountOptions) bool { return o.Name == list[k].Name }); i >= 0 {
 			list[k].Options = &configured[i]
@@ -35,8 +35,8 @@ func (b *Broker) Accounts() []AccountInfo {
 	return list
 }
 
-// describeAccounts describes all accounts without their options, sorted by name.
-func (b *Broker) describeAccounts() []AccountInfo {
+// AllAccounts also describes the accounts that only peers or earlier options have, but omits the options.
+func (b *Broker) AllAccounts() []AccountInfo {
 	traffic := b.sessions.byAccount()
 	var list []AccountInfo
 	for name, a := range b.accounts.all() {

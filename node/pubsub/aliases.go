@@ -5,6 +5,7 @@ import (
 	"shoal/node/pubsub/counters"
 	"shoal/node/pubsub/interest"
 	"shoal/node/pubsub/msgtrace"
+	"shoal/node/pubsub/snapshot"
 )
 
 // The configuration of accounts, see package [accountconf].
@@ -29,6 +30,10 @@ const (
 )
 
 type (
+	// SessionState describes a session as plain data.
+	SessionState = snapshot.Session
+	// Peer is how the other side of a session has introduced itself.
+	Peer = snapshot.Peer
 	// Scope selects the accounts that a route carries.
 	Scope = interest.Scope
 	// MessageTrace describes the path of a message through one server.

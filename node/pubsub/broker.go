@@ -30,7 +30,6 @@ type Broker struct {
 	accounts   accounts
 	interest   interest.Table
 	sessions   sessions
-	restored   atomic.Bool // RestoreAccounts has succeeded
 
 	publishers sync.Pool // of *publisher
 	seed       maphash.Seed

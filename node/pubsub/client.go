@@ -30,7 +30,7 @@ type Client struct {
 // Open sets up a zero Client on nc, in the global account. [Session.Serve] must follow.
 func (c *Client) Open(b *Broker, nc net.Conn, h Handler) {
 	c.client = c
-	c.verbose, c.pedantic = wire.DefaultConnect.Verbose, wire.DefaultConnect.Pedantic
+	c.setOptions(&wire.DefaultConnect)
 	c.open(b, nc, b.sessions.newID(), h, &b.limits.client)
 	b.accounts.global.clients.Add(1)
 	b.sessions.addClient(c)
@@ -83,7 +83,7 @@ func (c *Client) Connect(o *wire.ConnectOptions) {
 	}
 	p.cache.reset()
 	p.cache.useAccount(c.account.Load())
-	c.verbose, c.pedantic, c.wantsNoResponders, c.noEcho = o.Verbose, o.Pedantic, o.NoResponders, !o.Echo
+	c.setOptions(o)
 	c.headers.Store(o.Headers && !b.options().NoHeaders)
 	c.configureParser(&p.parser)
 	if label := labelOf(o); label != "" {
@@ -100,6 +100,10 @@ func (c *Client) Connect(o *wire.ConnectOptions) {
 		}
 	}
 	c.ok(p)
+}
+
+func (c *Client) setOptions(o *wire.ConnectOptions) {
+	c.verbose, c.pedantic, c.wantsNoResponders, c.noEcho = o.Verbose, o.Pedantic, o.NoResponders, !o.Echo
 }
 
 // labelOf returns the name of a client in the log: version:language:name.
@@ -166,18 +170,17 @@ func (c *Client) trySubscribe(op *wire.Op) (refused string) {
 	case !subjects.Valid(subject):
 		return wire.TextInvalidSubject
 	}
-	s := &subscription{
-		session: &c.Session,
-		subject: subject,
-		queue:   queue,
-		sid:     string(op.SID),
-	}
+	c.insertSubscription(&subscription{session: &c.Session, subject: subject, queue: queue, sid: string(op.SID)})
+	return ""
+}
+
+// insertSubscription adds a permitted subscription. The caller blocks reloads.
+func (c *Client) insertSubscription(s *subscription) {
 	a := c.account.Load()
 	s.account.Store(a)
 	s.setFilter(c.rules.Load())
 	c.subs.add(s)
 	a.subscribe(s)
-	return ""
 }
 
 func (c *Client) unsubscribe(p *publisher, op *wire.Op) {

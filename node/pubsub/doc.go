@@ -15,7 +15,7 @@
 //
 // A [Pusher] sends the messages of streams to their consumers.
 //
-// [Client.Detach] and [Client.Restore] move a session to another broker as plain data.
+// In an upgrade, a [Tracker] describes a session as plain data, and [Session.Apply] updates its copy in the new process.
 //
 // # The path of a message
 //

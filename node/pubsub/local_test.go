@@ -254,3 +254,33 @@ func TestLocalConcurrently(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// sharing returns accounts of which B imports a stream and a service from A.
+func sharing() Options {
+	return Options{NoQueueWatch: true, Accounts: []AccountOptions{
+		{Name: "A", Exports: []Export{{Subject: "out.>"}, {Subject: "ask", Service: true}}},
+		{Name: "B", Imports: []Import{{Account: "A", Subject: "out.>", To: "in.>"}, {Account: "A", Subject: "ask", Service: true}}},
+	}}
+}
+
+// login connects a client of an account, and waits until the broker has executed the given bytes.
+func login(t testing.TB, b *Broker, account, send string) (*wiretest.Conn, *Client) {
+	t.Helper()
+	p, c := dial(t, b, `CONNECT {"verbose":false,"user":"`+account+"\"}\r\n"+send)
+	p.Sync()
+	return p, c
+}
+
+func wantError(t testing.TB, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got error %v, want one with %q", err, text)
+	}
+}

@@ -53,3 +53,16 @@ func (m *Message) fill(op *wire.Op, scratch []byte) []byte {
 	op.SizeText = take(strconv.AppendInt(scratch, int64(len(op.Payload)), 10))
 	return scratch
 }
+
+// blanks are the bytes that end a word of the protocol.
+const blanks = " \t\r\n"
+
+// isWord reports whether s can be one argument of a protocol line.
+func isWord(s string) bool {
+	for i := range len(s) {
+		if s[i] <= ' ' && strings.IndexByte(blanks, s[i]) >= 0 {
+			return false
+		}
+	}
+	return s != ""
+}

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shoal/node/pubsub/snapshot"
 	"shoal/node/transport"
 )
 
@@ -11,7 +12,7 @@ import (
 type penalties struct{ reasons atomic.Uint32 }
 
 // Penalty is a set of reasons for queue groups to prefer members elsewhere.
-type Penalty uint32
+type Penalty = snapshot.Penalty
 
 // The reasons of a [Penalty].
 const (

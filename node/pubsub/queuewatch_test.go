@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"shoal/node/pubsub/pings"
 	"shoal/wire/wiretest"
 )
 
@@ -68,7 +67,7 @@ func TestQueueWatch(t *testing.T) {
 		{"unknown", 0, 999 * time.Millisecond, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r.liveness = pings.Restore(0, time.Time{}, false, tt.rtt)
+			r.liveness.Restore(0, time.Time{}, false, tt.rtt)
 			w.seen, w.pingedAt = r.lastActive.Load(), time.Time{}
 			r.penalties.set(PenaltySilent, false)
 			now := time.Unix(0, w.seen).Add(watchInterval)

@@ -3,7 +3,6 @@ package pubsub
 import (
 	"errors"
 	"net"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -70,12 +69,11 @@ func (c *Session) serve() {
 	err := c.guard(c.readAll)
 	if take, ok := err.(HandOver); ok {
 		c.leaveDelivery()
+		c.stage.Store(Gone)
 		c.unregister()
 		take(c.Hijack())
 	} else if err == errYield {
 		c.broker.Engine.Goroutines.Go(c.serve)
-	} else if d := c.pendingDetach(); d != nil && (err == c.Ending() || errors.Is(err, os.ErrDeadlineExceeded)) {
-		c.detach(d)
 	} else {
 		c.teardown(err)
 	}

@@ -48,13 +48,6 @@ func (r *Route) addInterest(op *wire.Op) {
 	}
 	r.broker.BlockReload()
 	defer r.broker.UnblockReload()
-	rules := r.broker.routeRules.Load()
-	if !r.checkExport(rules, subject) {
-		return
-	}
-	if sid == subject {
-		sid = subject // shares the memory
-	}
 	s := &subscription{
 		session: &r.Session,
 		subject: subject,
@@ -62,8 +55,20 @@ func (r *Route) addInterest(op *wire.Op) {
 		sid:     sid,
 		leaf:    len(op.Origin) > 0,
 	}
-	s.account.Store(account)
 	s.weight.Store(int32(op.Max))
+	r.insertInterest(s, account)
+}
+
+// insertInterest adds the peer's interest, if the permissions export it. The caller blocks reloads.
+func (r *Route) insertInterest(s *subscription, account *account) {
+	rules := r.broker.routeRules.Load()
+	if !r.checkExport(rules, s.subject) {
+		return
+	}
+	if s.sid == s.subject {
+		s.sid = s.subject // shares the memory
+	}
+	s.account.Store(account)
 	s.setFilter(rules)
 	account.index.Insert(s.subject, s.queue, s)
 	account.notifyWatcher(s)

@@ -78,7 +78,7 @@ func (r *Route) Scope() Scope { return r.scope }
 // Join sends the peer all interest of the broker, and from then on every change.
 func (r *Route) Join() {
 	r.joined.Store(true)
-	r.broker.interest.Attach(&r.Conn, r.scope, nil)
+	r.broker.interest.Attach(&r.Conn, r.scope)
 }
 
 // Resend sends the peer all interest again, except subjects to which skip allows subscribing.

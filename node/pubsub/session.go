@@ -52,19 +52,11 @@ type Session struct {
 	remote    atomic.Pointer[Peer] // nil before the other side has introduced itself
 
 	reader
-	detaching       atomic.Pointer[detachRequest]
+	stage, revision atomic.Uint32 // see Stage and Revise
 	liveness        pings.Liveness
 	lastActive      atomic.Int64 // when the last operation came, in Unix nanoseconds
 	inMsgs, inBytes atomic.Uint64
 	stats           atomic.Pointer[counters.Reader] // nil before the first message
-}
-
-// Peer is how the other side of a session has introduced itself.
-type Peer struct {
-	// Label is its name in the log, and Name its name in message traces.
-	Label, Name string
-	// Proto is the protocol version of a server.
-	Proto int
 }
 
 func (c *Session) open(b *Broker, nc net.Conn, id uint64, h Handler, limits *atomic.Pointer[transport.Limits]) {

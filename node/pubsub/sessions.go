@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"shoal/node/pubsub/counters"
+	"shoal/node/pubsub/snapshot"
 	"shoal/node/transport"
 )
 
@@ -17,7 +18,6 @@ type sessions struct {
 
 	mu           sync.Mutex // guards the rest
 	lastID       uint64
-	reserved     map[uint64]bool // IDs of sessions that are about to be added
 	clients      map[uint64]*Client
 	routes       map[uint64]*Route
 	locals       map[*Local]struct{}
@@ -26,51 +26,24 @@ type sessions struct {
 }
 
 func (t *sessions) init() {
-	t.reserved = make(map[uint64]bool)
 	t.clients, t.routes = make(map[uint64]*Client), make(map[uint64]*Route)
 	t.locals, t.closed = make(map[*Local]struct{}), make(map[*account]*counters.Totals)
 }
 
-// newID reserves an ID that no session has had.
+// newID returns an ID that no session has had.
 func (t *sessions) newID() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lastID++
-	t.reserved[t.lastID] = true
 	return t.lastID
 }
 
-// reserveID reserves the ID of a restored session, and reports false if it is in use.
-func (t *sessions) reserveID(id uint64) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.lastID = max(t.lastID, id)
-	return t.clients[id] == nil && t.routes[id] == nil && addOnce(t.reserved, id)
-}
-
-func (t *sessions) releaseID(id uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.reserved, id)
-}
-
-// addTraffic adds the traffic that an account had in another broker to the totals.
-func (t *sessions) addTraffic(a *account, clients, routes counters.Traffic) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.closedTotals(a).Traffic.Add(clients)
-	t.closedRoutes.Traffic.Add(routes)
-}
-
-// addClient registers a client. The earlier traffic of a restored client does not count in the totals.
+// addClient registers a client.
 func (t *sessions) addClient(c *Client) {
-	earlier := c.traffic()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.reserved, c.ID)
 	t.clients[c.ID] = c
 	c.penalties.set(PenaltyLeaving, c.broker.draining.Load()) // under the lock, so that SetDraining misses no client
-	t.closedTotals(c.account.Load()).Subtract(earlier)
 }
 
 func (t *sessions) removeClient(c *Client) {
@@ -100,12 +73,9 @@ func (t *sessions) clientConns(yield func(*transport.Conn, string) bool) {
 }
 
 func (t *sessions) addRoute(r *Route) {
-	earlier := r.traffic()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.reserved, r.ID)
 	t.routes[r.ID] = r
-	t.closedRoutes.Subtract(earlier)
 }
 
 func (t *sessions) removeRoute(r *Route) {
@@ -196,4 +166,43 @@ func (t *sessions) moveClient(c *Client, to *account) {
 		t.closedTotals(to).Subtract(soFar) // may wrap around; the client's own counters make up for it
 	}
 	c.account.Store(to)
+}
+
+func (t *sessions) all() []*Session {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := make([]*Session, 0, len(t.clients)+len(t.routes))
+	for _, c := range t.clients {
+		all = append(all, &c.Session)
+	}
+	for _, r := range t.routes {
+		all = append(all, &r.Session)
+	}
+	return all
+}
+
+// describe fills in the registry's part of s, and returns the traffic of the clients that have left or are leaving.
+func (t *sessions) describe(s *snapshot.Broker) map[*account]counters.Traffic {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.LastID, s.ClosedRoutes = t.lastID, t.closedRoutes
+	closed := make(map[*account]counters.Traffic)
+	for a, totals := range t.closed {
+		closed[a] = totals.Traffic
+	}
+	for _, c := range t.clients {
+		if c.Ending() != nil {
+			sum := c.traffic()
+			sum.Add(closed[c.account.Load()])
+			closed[c.account.Load()] = sum
+		}
+	}
+	return closed
+}
+
+// restore is the reverse of describe.
+func (t *sessions) restore(s *snapshot.Broker, closed map[*account]*counters.Totals) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastID, t.closedRoutes, t.closed = s.LastID, s.ClosedRoutes, closed
 }

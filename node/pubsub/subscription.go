@@ -104,8 +104,9 @@ func (s *subscription) isExhausted() bool {
 
 // subscriptions is the table of one session's subscriptions.
 type subscriptions struct {
-	mu    sync.Mutex // guards bySID
-	bySID map[string]*subscription
+	mu      sync.Mutex // guards the rest
+	bySID   map[string]*subscription
+	changed map[string]*subscription // see takeChanges; nil without a tracker
 }
 
 func (t *subscriptions) len() int {
@@ -131,6 +132,7 @@ func (t *subscriptions) add(s *subscription) {
 		t.bySID = make(map[string]*subscription)
 	}
 	t.bySID[s.sid] = s
+	t.noteChange(s.sid, s)
 }
 
 // remove deletes s and reports whether it was present, so that only one of several callers ends it.
@@ -141,6 +143,7 @@ func (t *subscriptions) remove(s *subscription) bool {
 		return false
 	}
 	delete(t.bySID, s.sid)
+	t.noteChange(s.sid, nil)
 	return true
 }
 
@@ -150,6 +153,9 @@ func (t *subscriptions) removeAll() map[string]*subscription {
 	defer t.mu.Unlock()
 	all := t.bySID
 	t.bySID = nil
+	for sid := range all {
+		t.noteChange(sid, nil)
+	}
 	return all
 }
 
@@ -158,4 +164,31 @@ func (t *subscriptions) all() []*subscription {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.bySID))
+}
+
+func (t *subscriptions) noteChange(sid string, s *subscription) {
+	if t.changed != nil {
+		t.changed[sid] = s
+	}
+}
+
+// takeChanges returns the SIDs that were added or removed since the last call, each with its subscription or nil. The
+// first call returns all.
+func (t *subscriptions) takeChanges() map[string]*subscription {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	changed := t.changed
+	if changed == nil {
+		changed = maps.Clone(t.bySID)
+	} else if len(changed) == 0 {
+		return nil
+	}
+	t.changed = make(map[string]*subscription)
+	return changed
+}
+
+func (t *subscriptions) stopTracking() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changed = nil
 }

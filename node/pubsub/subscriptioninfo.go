@@ -20,8 +20,7 @@ type Subscription struct {
 }
 
 func (s *subscription) describe() Subscription {
-	v := s.state()
-	return Subscription{string(v.Account), string(v.Subject), string(v.Queue), string(v.SID), v.Msgs, v.Max, s.session.ID}
+	return Subscription{s.account.Load().name, s.subject, s.queue, s.sid, s.delivered.Load(), s.limit.Load(), s.session.ID}
 }
 
 // Subscriptions describes the subscriptions of a connection.

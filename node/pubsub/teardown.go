@@ -12,18 +12,23 @@ import (
 
 // teardown closes a session whose reader has stopped with err.
 func (c *Session) teardown(err error) {
+	if err == transport.ErrMoved {
+		c.active = nil
+		c.FinishReading()
+		return
+	}
 	c.End(endingOf(err))
 	e := c.Ending()
-	if d := c.pendingDetach(); d != nil { // the reader failed before it could serve the request
-		e = endingOf(err)
-		defer d.complete(err)
-	}
 	subscriptions := c.leaveDelivery()
+	if !c.ReadsRest() {
+		c.stage.Store(Gone)
+	}
 	var lastLine []byte
 	if e.Text != "" {
 		lastLine = wire.AppendErr(nil, e.Text)
 	}
 	c.Close(lastLine, c.readRest)
+	c.stage.Store(Gone)
 	c.reportClosed(e, subscriptions)
 }
 
@@ -96,7 +101,7 @@ func (c *Session) unregister() {
 	if !c.route.joined.Load() {
 		return
 	}
-	b.interest.Detach(&c.Conn, nil)
+	b.interest.Detach(&c.Conn)
 	if b.draining.Load() {
 		b.WithdrawQueues()
 	}

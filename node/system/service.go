@@ -34,12 +34,6 @@ func New(n *node.Node, m *monitor.Monitor, reload func(context.Context) error, l
 	s.events.init(s)
 	s.pending.waiting = make(map[string]chan []byte)
 	s.client = n.Attach(s)
-	return s
-}
-
-// Serve implements [node.SystemService].
-func (s *Service) Serve(ctx context.Context) {
-	s.slow.init(ctx)
 	id := s.node.ID()
 	s.client.Subscribe("$SYS.REQ.SERVER.PING", false, s.handleServer)
 	s.client.Subscribe("$SYS.REQ.SERVER.PING.*", false, s.handleServer)
@@ -48,6 +42,12 @@ func (s *Service) Serve(ctx context.Context) {
 	s.client.Subscribe("$SYS.REQ.ACCOUNT.NSUBS", false, s.handleCount)
 	s.client.Subscribe("$SYS.DEBUG.SUBSCRIBERS", true, s.handleSubscribers)
 	s.client.Subscribe(s.inbox()+"*", false, s.handleResponse)
+	return s
+}
+
+// Serve implements [node.SystemService].
+func (s *Service) Serve(ctx context.Context) {
+	s.slow.init(ctx)
 	s.events.run(ctx)
 	s.slow.wait()
 }
@@ -176,7 +176,7 @@ func (s *slowRequests) init(ctx context.Context) {
 func (s *slowRequests) start(f func(context.Context)) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy >= maxSlowRequests || s.ctx.Err() != nil {
+	if s.busy >= maxSlowRequests || s.ctx == nil || s.ctx.Err() != nil {
 		return false
 	}
 	s.busy++

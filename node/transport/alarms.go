@@ -12,8 +12,9 @@ import (
 type Alarms struct {
 	wake chan struct{}
 
-	mu   sync.Mutex // guards heap and the fields of every alarm in it
-	heap alarmHeap
+	mu     sync.Mutex // guards the rest and the fields of every alarm in heap
+	heap   alarmHeap
+	paused bool
 }
 
 // Alarm is a scheduled callback. Fire must not block. It returns the time of the next call, or the zero time
@@ -21,7 +22,7 @@ type Alarms struct {
 type Alarm struct {
 	Fire     func(now time.Time) time.Time
 	at       time.Time
-	index    int // heap position, counted from 1; 0 if the alarm is not set
+	index    int32 // heap position, counted from 1; 0 if the alarm is not set
 	canceled bool
 }
 
@@ -36,11 +37,23 @@ func (s *Alarms) Set(a *Alarm, at time.Time) {
 	first := len(s.heap) > 0 && s.heap[0] == a
 	s.mu.Unlock()
 	if first {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		s.wakeUp()
 	}
+}
+
+func (s *Alarms) wakeUp() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// setPaused keeps alarms from firing, or lets them fire again.
+func (s *Alarms) setPaused(on bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.paused = on
+	s.wakeUp()
 }
 
 // Cancel disables a permanently. Fire may still be running when Cancel returns.
@@ -56,12 +69,12 @@ func (s *Alarms) schedule(a *Alarm, at time.Time) {
 	a.at = at
 	switch {
 	case at.IsZero() && a.index != 0:
-		heap.Remove(&s.heap, a.index-1)
+		heap.Remove(&s.heap, int(a.index-1))
 	case at.IsZero():
 	case a.index == 0:
 		heap.Push(&s.heap, a)
 	default:
-		heap.Fix(&s.heap, a.index-1)
+		heap.Fix(&s.heap, int(a.index-1))
 	}
 }
 
@@ -84,7 +97,7 @@ func (s *Alarms) Run(ctx context.Context) {
 func (s *Alarms) fireDue() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.heap) > 0 {
+	for len(s.heap) > 0 && !s.paused {
 		a := s.heap[0]
 		now := time.Now()
 		if wait := a.at.Sub(now); wait > 0 {
@@ -109,13 +122,13 @@ func (h alarmHeap) Len() int           { return len(h) }
 func (h alarmHeap) Less(i, j int) bool { return h[i].at.Before(h[j].at) }
 func (h alarmHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i+1, j+1
+	h[i].index, h[j].index = int32(i+1), int32(j+1)
 }
 
 func (h *alarmHeap) Push(x any) {
 	a := x.(*Alarm)
 	*h = append(*h, a)
-	a.index = len(*h)
+	a.index = int32(len(*h))
 }
 
 func (h *alarmHeap) Pop() any {

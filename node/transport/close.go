@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"bytes"
 	"math"
+	"net"
 	"time"
 )
 
@@ -128,15 +130,12 @@ func (c *Conn) Ending() *Ending { return c.ending.Load() }
 // At a shutdown a client may have sent messages before it could know. Close then calls readRest, which takes
 // them with [Conn.ReadRest].
 func (c *Conn) Close(lastLine []byte, readRest func()) {
-	if c.detached.Load() {
-		return
-	}
 	e, l := c.ending.Load(), c.limits.Load()
 	if e.Delay > 0 {
 		c.discardInput(e.Delay, lingerBytes)
 	}
 	c.SendLine(lastLine)
-	shutdown := e.Reason == ReasonServerShutdown || e.Reason == ReasonBalanced
+	shutdown := e.isPlanned()
 	timeout := l.WriteDeadline
 	if !shutdown || !l.Patient {
 		timeout = min(timeout, flushTimeout)
@@ -151,7 +150,7 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 		c.lingerAfterError(alertLingerTime)
 	case len(lastLine) > 0:
 		c.lingerAfterError(lingerTime) // the peer should see the error
-	case shutdown && !l.Patient:
+	case c.ReadsRest():
 		if c.closeWrite() {
 			c.Cork(false) // TLS has only written an alert
 			if e.BeforeRest != nil {
@@ -168,7 +167,14 @@ func (c *Conn) Close(lastLine []byte, readRest func()) {
 	c.release()
 }
 
-// release frees all memory of a connection whose socket is closed or detached.
+func (e *Ending) isPlanned() bool {
+	return e.Reason == ReasonServerShutdown || e.Reason == ReasonBalanced
+}
+
+// ReadsRest reports whether [Conn.Close] may call readRest for this ending connection.
+func (c *Conn) ReadsRest() bool { return c.Ending().isPlanned() && !c.limits.Load().Patient }
+
+// release frees all memory of a connection whose socket is closed.
 func (c *Conn) release() {
 	if s := c.sock.ws; s != nil {
 		s.release()
@@ -184,9 +190,17 @@ func (c *Conn) closeWrite() bool {
 	return ok && half.CloseWrite() == nil
 }
 
-// closeSocket closes the socket, unless it was detached.
-func (c *Conn) closeSocket() {
-	if !c.detached.Load() {
-		c.sock.nc.Close()
+// Hijack gives up the connection and returns its byte stream, with TLS if it has any, and the unread bytes. The
+// reader calls it in place of Close. The backlog is written first; if that takes too long, the stream is closed.
+func (c *Conn) Hijack() (nc net.Conn, unread []byte) {
+	if !c.flush(flushTimeout) {
+		c.Cut(&Ending{Reason: ReasonSlowWrite})
 	}
+	c.sock.nc.SetWriteDeadline(time.Time{})
+	unread = bytes.Clone(c.in.unread())
+	c.in.release()
+	c.releaseReservation()
+	return c.sock.stream(), unread
 }
+
+func (c *Conn) closeSocket() { c.sock.nc.Close() }

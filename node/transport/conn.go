@@ -29,8 +29,11 @@ type Conn struct {
 	lastInput      atomic.Int64 // time of the last input, in Unix nanoseconds
 	silentSince    atomic.Int64 // time at which CheckSilence last found no input; 0 if no check is pending
 	stalls         atomic.Uint64
-	detached       atomic.Bool // the socket has a new owner
-	hasReservation bool        // the reader holds or awaits memory for a large message
+	relay          atomic.Pointer[Relay] // set by Disown
+	resting        atomic.Bool           // see gate
+	moved          atomic.Bool           // another process serves the connection
+	skipsGate      bool
+	hasReservation bool // the reader holds or awaits memory for a large message
 }
 
 // Owner is the layer above a connection. None of its methods is called for every message.
@@ -48,15 +51,16 @@ type Owner interface {
 // Open sets up a zero Conn on nc. The caller may store new limits at any time.
 func (c *Conn) Open(e *Engine, nc net.Conn, id uint64, owner Owner, limits *atomic.Pointer[Limits]) {
 	c.ID, c.Start, c.remote = id, time.Now(), nc.RemoteAddr().String()
+	c.init(e, nc, owner, limits)
+}
+
+func (c *Conn) init(e *Engine, nc net.Conn, owner Owner, limits *atomic.Pointer[Limits]) {
 	c.engine, c.owner, c.limits = e, owner, limits
 	c.sock.init(nc)
 	c.in.init(&c.sock, &e.buffers, owner.Idle)
 	switch nc := nc.(type) {
 	case *wsStream:
 		nc.init(c)
-	case *tlsStream:
-		nc.pool, nc.in.pool = &e.buffers, &e.buffers
-		c.encryption.Store(new(nc.tls.ConnectionState()))
 	case *localConn:
 		c.sink = nc.sink
 	}

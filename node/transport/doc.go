@@ -19,8 +19,10 @@
 // writes them. [Limits] bound each backlog, and the engine's budget bounds their sum.
 //
 // [Conn.StartTLS], [Conn.Compress] and [AcceptWebSocket] add an encoding. [ToSink] and [ToWriter] replace the socket
-// within the process, and package memnet replaces it in tests. [Conn.Detach] and [Conn.Restore] move an open socket
-// and its [State] to another Conn.
+// within the process, and package memnet replaces it in tests.
+//
+// An upgrade stops all readers with [Engine.Freeze]. [Conn.Restore] continues a socket in the new process, and a [Relay]
+// stands in for one that cannot go there.
 //
 // Start reading at conn.go, then read.go and outbound.go.
 package transport

@@ -41,6 +41,7 @@ type Engine struct {
 	budget     pendingBudget
 	readBudget readBudget
 	shedder    shedder
+	gate       gate
 	outOfFiles atomic.Bool  // only the spare file descriptors are left
 	lingering  atomic.Int64 // number of connections that linger after an error
 	readUntil  atomic.Int64 // the deadline of ReadRest in Unix nanoseconds; 0 is none
@@ -60,6 +61,7 @@ func NewEngine(o Options, clients iter.Seq2[*Conn, string]) (*Engine, error) {
 		return nil, errors.New("transport: clients is nil")
 	}
 	e := &Engine{Alarms: newAlarms(), wideFanOut: cmp.Or(o.WideFanOut, defaultWideFanOut), shedder: shedder{clients: clients}}
+	e.gate.changed.L = &e.gate.mu
 	e.readBudget.init(&e.budget, cmp.Or(o.MaxPause, defaultMaxPause))
 	e.Reload(o)
 	return e, nil

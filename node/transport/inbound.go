@@ -44,7 +44,9 @@ func (in *inbound) advance(n int) { in.start += n }
 // fill waits for input and appends it to the unread bytes.
 func (in *inbound) fill() error {
 	n, err := in.sock.read(in.spaceFn, in.waitFn)
-	in.end += n
+	if n > 0 { // a reader that was stopped at the gate changes nothing
+		in.end += n
+	}
 	if err == nil {
 		in.adapt(n)
 	}

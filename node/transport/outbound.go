@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"sync"
 	"time"
 )
@@ -20,14 +19,15 @@ const (
 )
 
 // outbound is the write queue of a connection. Only the goroutine that set writing, the writer, writes to the
-// socket. Other senders queue their bytes and return. Without a writer the queue is empty, except during
-// Detach.
+// socket. Other senders queue their bytes and return. Without a writer the queue is empty.
 type outbound struct {
 	mu sync.Mutex // guards everything below; a leaf, never held while taking another lock
 	queue
 	writing  bool
 	blocking bool          // drain is the writer and has set a write deadline
-	stopping bool          // the writer stops early and leaves the queue to Detach
+	stopping bool          // HoldWriting has interrupted the writer
+	holding  bool          // the writer passes its role to HoldWriting
+	held     bool          // HoldWriting is the writer
 	closed   bool          // new bytes are refused; the queue is still written
 	cut      bool          // the queue is dropped too
 	drained  chan struct{} // closed when the writer finishes; nil unless lockWhenIdle waits
@@ -142,7 +142,7 @@ func (c *Conn) writeQueued() {
 // stops after a few rounds, so that busy senders cannot keep a reader from its own connection.
 func (c *Conn) combine() {
 	o := &c.out
-	for round := 0; len(o.pieces) > 0; round++ {
+	for round := 0; len(o.pieces) > 0 && !o.holding; round++ {
 		if round == maxCombined {
 			c.startDrain()
 			return
@@ -168,8 +168,7 @@ func (c *Conn) combine() {
 		}
 		o.mu.Lock()
 	}
-	o.writing = false
-	o.signalDrained()
+	o.endWriting()
 	o.mu.Unlock()
 }
 
@@ -192,19 +191,19 @@ func (c *Conn) startDrain() {
 	c.engine.Goroutines.Go(c.drain)
 }
 
-// drain writes the queue until it is empty or Detach stops it. No other function blocks on a full socket.
+// drain writes the queue until it is empty or HoldWriting stops it. No other function blocks on a full socket.
 func (c *Conn) drain() {
 	o := &c.out
 	budget := &c.engine.budget
 	for {
 		o.mu.Lock()
-		if (len(o.pieces) == 0 || o.stopping) && !c.sock.hasUnsent() {
+		if (len(o.pieces) == 0 || o.holding) && !c.sock.hasUnsent() {
 			if c.sock.canPoll || c.sock.ws != nil {
 				// A stale deadline would fail a later direct write.
 				c.sock.nc.SetWriteDeadline(time.Time{})
 			}
-			o.writing, o.blocking = false, false
-			o.signalDrained()
+			o.blocking, o.stopping = false, false
+			o.endWriting()
 			o.mu.Unlock()
 			return
 		}
@@ -251,6 +250,19 @@ func (c *Conn) writeInSteps(pieces net.Buffers, total int) (written int, err err
 	return written, os.ErrDeadlineExceeded
 }
 
+// endWriting gives up the role of the writer. The caller holds the lock.
+func (o *outbound) endWriting() {
+	o.writing, o.held = o.holding, o.holding
+	o.signalDrained()
+}
+
+// refuse drops all later sends.
+func (o *outbound) refuse() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closed = true
+}
+
 // signalDrained wakes lockWhenIdle.
 func (o *outbound) signalDrained() {
 	if o.drained != nil {
@@ -262,9 +274,7 @@ func (o *outbound) signalDrained() {
 // flush refuses further bytes, and reports whether the writer finished within timeout.
 func (c *Conn) flush(timeout time.Duration) bool {
 	o := &c.out
-	o.mu.Lock()
-	o.closed = true
-	o.mu.Unlock()
+	o.refuse()
 	if !c.lockWhenIdle(timeout) {
 		return false
 	}
@@ -329,22 +339,23 @@ func (o *outbound) describe(s *State) {
 	s.Pending, s.LastSent, s.OutMsgs, s.OutBytes = o.size, o.lastSent, o.msgs, o.bytes
 }
 
-// renewWriteDeadline sets the deadline of a blocking write. It reports false if stopWriter interrupts the write.
+// renewWriteDeadline sets the deadline of a blocking write. It reports false if HoldWriting interrupts the write.
 func (c *Conn) renewWriteDeadline() bool {
 	o := &c.out
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.blocking = true
 	c.sock.nc.SetWriteDeadline(time.Now().Add(c.writeDeadline()))
-	return !o.stopping || !c.sock.isPlain()
+	o.stopping = o.holding
+	return !o.stopping
 }
 
-// requeueIfStopping reports whether stopWriter interrupted a write, and if so queues the unwritten bytes again.
+// requeueIfStopping reports whether HoldWriting interrupted a write, and if so queues the unwritten bytes again.
 func (c *Conn) requeueIfStopping(pieces []piece, written int) bool {
 	o := &c.out
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.stopping || !c.sock.isPlain() {
+	if !o.stopping {
 		return false
 	}
 	for i, p := range pieces {
@@ -355,50 +366,50 @@ func (c *Conn) requeueIfStopping(pieces []piece, written int) bool {
 	return true
 }
 
-// stopWriter refuses further bytes, stops the writer, marks the connection as detached and returns the unwritten bytes.
-func (c *Conn) stopWriter() (unsent []byte, err error) {
+// HoldWriting queues all output until [Conn.ResumeWriting], and interrupts a blocked write. Call it until it reports
+// that the writer has stopped. It is not for a connection that needs a relay.
+func (c *Conn) HoldWriting() (stopped bool) {
 	o := &c.out
 	o.mu.Lock()
-	o.closed, o.stopping = true, true
-	if o.blocking && c.sock.isPlain() { // any other writer would take the deadline for a write error
+	defer o.mu.Unlock()
+	o.holding = true
+	if !o.writing {
+		o.endWriting()
+	} else if o.blocking && !o.stopping { // any other writer would take the deadline for a write error
+		o.stopping = true
 		c.sock.nc.SetWriteDeadline(time.Unix(1, 0))
 	}
-	o.mu.Unlock()
-	if timeout := c.writeDeadline(); !c.lockWhenIdle(timeout) {
-		return nil, fmt.Errorf("transport: cannot detach: a write did not finish within %v", timeout)
-	}
-	defer o.mu.Unlock()
-	if o.cut {
-		return nil, c.closedError()
-	}
-	c.detached.Store(true)
-	unsent = slices.Grow(unsent, o.size)
-	for _, p := range o.pieces {
-		unsent = append(unsent, p.data...)
-	}
-	return unsent, nil
+	return o.held || o.cut
 }
 
-// resumeWriter queues the unsent bytes of s and starts to write them. The limits apply from the next send.
-func (c *Conn) resumeWriter(s *State) {
+// ResumeWriting undoes HoldWriting.
+func (c *Conn) ResumeWriting() { c.resumeWith(nil) }
+
+// resumeWith is ResumeWriting with pieces that go first.
+func (c *Conn) resumeWith(first []piece) {
 	o := &c.out
 	o.mu.Lock()
-	o.lastSent, o.msgs, o.bytes = s.LastSent, s.OutMsgs, s.OutBytes
-	for part := range slices.Chunk(s.Unsent, maxDrainWrite) {
-		o.push(&c.engine.budget, c.keep(&Buffer{Data: part, Private: true}, 0, false), false)
-	}
-	if o.writing = o.size > 0; o.writing {
-		c.startDrain()
+	o.requeue(&c.engine.budget, first)
+	if o.holding = false; !o.held {
+		o.mu.Unlock()
 		return
 	}
-	o.mu.Unlock()
+	o.held = false
+	c.combine()
 }
 
-// writeStatus reports whether the connection was cut, and whether it is compressed.
-func (c *Conn) writeStatus() (cut, compressed bool) {
-	c.out.mu.Lock()
-	defer c.out.mu.Unlock()
-	return c.out.cut, c.sock.codec != nil
+// takeAll empties the queue, and reports whether it was dropped before.
+func (o *outbound) takeAll(budget *pendingBudget) (pieces []piece, cut bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.take(budget, o.size), o.cut
+}
+
+// setCounters is the reverse of describe.
+func (o *outbound) setCounters(s *State) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.lastSent, o.msgs, o.bytes = s.LastSent, s.OutMsgs, s.OutBytes
 }
 
 // recordSender records a send, and reports whether a different connection sent within gatherTime.

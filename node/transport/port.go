@@ -123,6 +123,9 @@ func (p *Port) Listen() (net.Listener, error) {
 	if p.closed {
 		return nil, net.ErrClosed
 	}
+	if p.listener != nil {
+		return p.listener, nil
+	}
 	raw, err := p.file.SyscallConn()
 	if err != nil {
 		return nil, err
@@ -154,4 +157,27 @@ func (p *Port) Close() {
 		p.file.Close()
 	}
 	p.closed = true
+}
+
+// InheritPort returns the port of a listener from another process. The caller closes f.
+func InheritPort(f *os.File) (*Port, error) {
+	l, err := net.FileListener(f)
+	if err != nil {
+		return nil, err
+	}
+	addr, ok := l.Addr().(*net.TCPAddr)
+	if !ok {
+		l.Close()
+		return nil, errors.New("the inherited listener is not a TCP port")
+	}
+	return &Port{Addr: addr, listener: l}, nil
+}
+
+// SyscallConn implements [syscall.Conn] for a port that listens.
+func (p *Port) SyscallConn() (syscall.RawConn, error) {
+	l, err := p.Listen()
+	if err != nil {
+		return nil, err
+	}
+	return l.(*net.TCPListener).SyscallConn()
 }

@@ -102,7 +102,7 @@ func (c *Conn) Fill(want int) error {
 		err = c.reserveMemory(want)
 	}
 	if err == nil {
-		err = c.in.fill()
+		err = c.fillAtGate()
 	}
 	if err == nil || !isTimeout(err) || !c.rearm() {
 		return err
@@ -113,6 +113,34 @@ func (c *Conn) Fill(want int) error {
 	return ErrWoken
 }
 
+// fillAtGate reads, and waits while the engine is frozen. A plain socket stops before the read, so its input stays in
+// the kernel. Other streams stop after it, because a relay passes on their unread bytes.
+func (c *Conn) fillAtGate() error {
+	if c.skipsGate {
+		return c.in.fill()
+	}
+	for {
+		if c.NeedsRelay() {
+			c.resting.Store(true)
+		} else {
+			c.sock.gated = c
+		}
+		err := c.in.fill()
+		if c.sock.gated = nil; !c.resting.Load() {
+			return err
+		}
+		if stop := c.Pass(); stop != nil {
+			if r := c.relay.Load(); r != nil && err != errFrozen {
+				r.readErr = err
+			}
+			return stop
+		}
+		if err != errFrozen {
+			return err
+		}
+	}
+}
+
 // Unread returns the bytes that were read and not yet consumed. They are valid until the next read.
 func (c *Conn) Unread() []byte { return c.in.unread() }
 
@@ -121,7 +149,5 @@ func (c *Conn) Advance(n int) { c.in.advance(n) }
 
 // Wake interrupts the reader's wait. Any goroutine may call it.
 func (c *Conn) Wake() {
-	if !c.detached.Load() {
-		c.sock.nc.SetReadDeadline(time.Unix(1, 0))
-	}
+	c.sock.nc.SetReadDeadline(time.Unix(1, 0))
 }

@@ -63,10 +63,14 @@ func (c *Conn) reserveMemory(want int) error {
 	tick := time.NewTicker(stallCheckInterval)
 	defer tick.Stop()
 	for {
+		c.resting.Store(true)
 		select {
 		case <-turn:
-			return nil
+			return c.Pass()
 		case now := <-tick.C:
+			if err := c.Pass(); err != nil {
+				return err
+			}
 			c.lastInput.Store(now.UnixNano()) // the peer is not silent: this node has stopped reading
 			if c.ending.Load() != nil {
 				return os.ErrDeadlineExceeded // the error of an interrupted read

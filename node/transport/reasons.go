@@ -41,7 +41,7 @@ const (
 	ReasonRouteRemoved          Reason = "Route Removed"
 	ReasonTLSHandshake          Reason = "TLS Handshake Failure"
 	ReasonPanic                 Reason = "Internal Error"
-	ReasonDetached              Reason = "Detached"
+	ReasonMoved                 Reason = "Moved To Another Process"
 	ReasonMissingHeaders        Reason = "No Responders Requires Headers"
 )
 

@@ -86,7 +86,7 @@ func (s *Sender) stall(consumed, relayed int) {
 	if to.limits.Load().Patient {
 		consumed = max(consumed, relayed) // queue group names can make the output much larger than the input
 	}
-	for ; consumed > 0 && to.isCongested(to.pending()); consumed -= bytesPerStep {
+	for ; consumed > 0 && to.isCongested(to.pending()) && !from.engine.IsFrozen(); consumed -= bytesPerStep {
 		time.Sleep(step)
 	}
 }

@@ -22,22 +22,20 @@ type socket struct {
 	// The RawConn callbacks, with their arguments and results. They are created once, to avoid allocations.
 	// The reader owns the read fields, and the goroutine that set outbound.writing owns the write fields.
 	readFrom    func(fd uintptr) bool
+	gated       *Conn // set while a read must stop at the gate
 	readInto    func() []byte
 	wouldWait   func()
 	nread       int
 	readErr     error
-	streak      int  // reads since the last wait
-	nonblocking bool // reads do not wait
-	canPoll     bool // nc is a kernel socket or pollable; never changes
+	streak      uint32 // reads since the last wait
+	nonblocking bool   // reads do not wait
+	canPoll     bool   // nc is a kernel socket or pollable; never changes
 	writeTo     func(fd uintptr) bool
 	unwritten   []byte
 	writeErr    error
 }
 
 func (s *socket) init(nc net.Conn) {
-	if t, ok := nc.(*tlsStream); ok { // from Detach
-		s.tls, nc = t, t.Conn
-	}
 	s.nc = nc
 	s.ws, _ = nc.(*wsStream)
 	_, s.canPoll = nc.(pollable)
@@ -74,6 +72,10 @@ func (s *socket) read(into func() []byte, idle func()) (int, error) {
 }
 
 func (s *socket) rawRead(fd uintptr) bool {
+	if s.gated != nil && !s.gated.tryWork() {
+		s.readErr = errFrozen
+		return true
+	}
 	b := s.readInto()
 	read := sysRead
 	if s.streak >= busyStreak {
@@ -92,6 +94,9 @@ func (s *socket) rawRead(fd uintptr) bool {
 		case err == syscall.EAGAIN:
 			s.streak = 0
 			s.wouldWait()
+			if s.gated != nil {
+				s.gated.resting.Store(true)
+			}
 			return false
 		case err != nil:
 			s.readErr = err

@@ -9,27 +9,30 @@ import (
 
 // State describes a connection as plain data.
 type State struct {
-	ID    uint64
-	Start time.Time
+	ID    uint64    `state:"1"`
+	Start time.Time `state:"2"`
 	// RemoteAddr is the peer's address, as reported by the proxy if there is one.
-	RemoteAddr string
+	RemoteAddr string `state:"3"`
 	// LastInput and LastSent are the times of the last input and the last sent message, in Unix nanoseconds.
-	LastInput, LastSent int64
+	LastInput int64 `state:"4"`
+	LastSent  int64 `state:"5"`
 	// OutMsgs counts the messages sent, and OutBytes their payloads.
-	OutMsgs, OutBytes uint64
+	OutMsgs  uint64 `state:"6"`
+	OutBytes uint64 `state:"7"`
 	// Stalls counts how often the reader was paused for a slow receiver.
-	Stalls uint64
+	Stalls uint64 `state:"8"`
 	// Pending is the backlog in bytes.
 	Pending int
 	// TLSVersion and TLSCipher are 0 without TLS.
-	TLSVersion, TLSCipher uint16
-	// Unread was read and not consumed, and Unsent was queued and not written. Only [Conn.Detach] sets them.
-	Unread, Unsent []byte
+	TLSVersion uint16 `state:"9"`
+	TLSCipher  uint16 `state:"10"`
+	// Proxied is set if a proxy has reported RemoteAddr.
+	Proxied bool `state:"11"`
 }
 
 // State describes the connection. Any goroutine may call it.
 func (c *Conn) State() State {
-	s := State{ID: c.ID, Start: c.Start, RemoteAddr: c.RemoteAddr(), LastInput: c.lastInput.Load(), Stalls: c.stalls.Load()}
+	s := State{ID: c.ID, Start: c.Start, RemoteAddr: c.RemoteAddr(), LastInput: c.lastInput.Load(), Stalls: c.stalls.Load(), Proxied: c.IsProxied()}
 	c.out.describe(&s)
 	if t := c.TLS(); t != nil {
 		s.TLSVersion, s.TLSCipher = t.Version, t.CipherSuite
@@ -51,8 +54,6 @@ func (s *State) Validate() error {
 		problem = "LastInput is negative"
 	case s.LastSent < 0:
 		problem = "LastSent is negative"
-	case s.Pending < 0 || len(s.Unsent) > 0 && s.Pending != len(s.Unsent):
-		return s.pendingError()
 	case s.TLSVersion != 0 && (s.TLSVersion < tls.VersionTLS10 || s.TLSVersion > tls.VersionTLS13):
 		problem = fmt.Sprintf("TLSVersion %#x is unknown", s.TLSVersion)
 	case s.TLSVersion == 0 && s.TLSCipher != 0:
@@ -63,8 +64,4 @@ func (s *State) Validate() error {
 		return nil
 	}
 	return errors.New("transport: invalid state: " + problem)
-}
-
-func (s *State) pendingError() error {
-	return fmt.Errorf("transport: invalid state: Pending is %d, but Unsent has %d bytes", s.Pending, len(s.Unsent))
 }

@@ -64,9 +64,10 @@ func increase(n *atomic.Uint64, by uint64) { n.Store(n.Load() + by) }
 // Histogram is a distribution of non-negative integers.
 type Histogram struct {
 	// Buckets count the values per range, see [Bounds]. They are not cumulative.
-	Buckets [numBuckets]uint64
+	Buckets [numBuckets]uint64 `state:"1"`
 	// Sum is the sum of all values, and Most the largest.
-	Sum, Most uint64
+	Sum  uint64 `state:"2"`
+	Most uint64 `state:"3"`
 }
 
 // Count returns the number of values.

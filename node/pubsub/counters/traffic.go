@@ -4,7 +4,11 @@ import "sync/atomic"
 
 // Traffic counts messages, payload bytes, and pauses of the reader.
 type Traffic struct {
-	InMsgs, InBytes, OutMsgs, OutBytes, Stalls uint64
+	InMsgs   uint64 `state:"1"`
+	InBytes  uint64 `state:"2"`
+	OutMsgs  uint64 `state:"3"`
+	OutBytes uint64 `state:"4"`
+	Stalls   uint64 `state:"5"`
 }
 
 // Add adds o to t.
@@ -33,14 +37,20 @@ func (t *Traffic) Sent(receivers, size int) {
 
 // Totals are the summed statistics of many connections.
 type Totals struct {
-	Traffic
-	FanOut, Batch Histogram
-	Resolved      uint64 // cache misses
+	Traffic  `state:"4"`
+	FanOut   Histogram `state:"1"`
+	Batch    Histogram `state:"2"`
+	Resolved uint64    `state:"3"` // cache misses
 }
 
 // Shared is traffic that many readers add to, once per batch.
 type Shared struct {
 	InMsgs, InBytes, OutMsgs, OutBytes atomic.Uint64
+}
+
+// Load returns the current counts.
+func (s *Shared) Load() Traffic {
+	return Traffic{InMsgs: s.InMsgs.Load(), InBytes: s.InBytes.Load(), OutMsgs: s.OutMsgs.Load(), OutBytes: s.OutBytes.Load()}
 }
 
 // Take adds t and resets it.

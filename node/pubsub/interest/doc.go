@@ -1,6 +1,6 @@
 // Package interest counts the subscriptions of a server's clients and announces them to its peers.
 //
-//	table.Attach(conn, scope, nil) // sends all interest, and later every change
+//	table.Attach(conn, scope) // sends all interest, and later every change
 //	table.Add(topic, 1)
 //	table.Announce()
 //

@@ -4,9 +4,10 @@ import "hash/fnv"
 
 // Scope selects the accounts whose interest and messages a route carries.
 type Scope struct {
-	Account     string // the only account of a dedicated route, or empty
-	Index, Size int    // the route's index in a pool, and the sender's pool size; Size 0 means no pool
-	Except      string // an account that is left out of the pool because it has a dedicated route
+	Account string `state:"1"` // the only account of a dedicated route, or empty
+	Index   int    `state:"2"` // the route's index in a pool, and the sender's pool size; Size 0 means no pool
+	Size    int    `state:"3"`
+	Except  string `state:"4"` // an account that is left out of the pool because it has a dedicated route
 }
 
 // Includes reports whether the route carries an account.

@@ -24,12 +24,14 @@ type Table struct {
 	mu      sync.Mutex // guards the next fields and all entries; never held while sending
 	entries map[Topic]*entry
 	dirty   []*entry
-	rules   *auth.Rules // see Restrict
+	rules   *auth.Rules   // see Restrict
+	changed map[Topic]int // the weights announced since the last call of Changes; nil before the first
 
-	// sending guards scopes. It is held while lines are rendered and sent, so that all peers get them in the order
+	// sending guards the rest. It is held while lines are rendered and sent, so that all peers get them in the order
 	// of the changes. It is taken before mu.
 	sending sync.Mutex
 	scopes  []*scopeRoutes
+	paused  bool
 }
 
 type entry struct {
@@ -68,6 +70,13 @@ func (t *Table) Add(topic Topic, n int) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	e := t.entry(topic)
+	e.members += n
+	t.markDirty(e)
+}
+
+// entry returns the entry of a topic, and creates it if necessary. The caller holds mu.
+func (t *Table) entry(topic Topic) *entry {
 	e := t.entries[topic]
 	if e == nil {
 		if t.entries == nil {
@@ -76,8 +85,7 @@ func (t *Table) Add(topic Topic, n int) {
 		e = &entry{Topic: topic, hidden: t.isHidden(topic.Subject)}
 		t.entries[topic] = e
 	}
-	e.members += n
-	t.markDirty(e)
+	return e
 }
 
 // isHidden reports whether the rules deny a subject. The caller holds mu.
@@ -103,11 +111,17 @@ func (t *Table) Announce() {
 
 // announce is Announce for a caller that holds sending.
 func (t *Table) announce() {
+	if t.paused {
+		return
+	}
 	t.mu.Lock()
 	for _, e := range t.dirty {
 		e.dirty = false
 		if weight := e.weight(); weight != e.announced {
 			e.announced = weight
+			if t.changed != nil {
+				t.changed[e.Topic] = weight
+			}
 			for _, s := range t.scopes {
 				t.render(s, e.Topic, weight)
 			}
@@ -158,9 +172,9 @@ func (t *Table) announced(yield func(Topic, int) bool) {
 	}
 }
 
-// Attach sends r the interest within scope, and from then on every change. known holds the weights that the peer
-// already has, so that only the difference is sent. It is nil for a new route. Attach modifies it.
-func (t *Table) Attach(r *transport.Conn, scope Scope, known map[Topic]int) {
+// Attach sends r the interest within scope, and from then on every change. A route that is attached
+// during a pause is inherited, and knows the announced interest already.
+func (t *Table) Attach(r *transport.Conn, scope Scope) {
 	t.sending.Lock()
 	defer t.sending.Unlock()
 	t.announce()
@@ -170,21 +184,17 @@ func (t *Table) Attach(r *transport.Conn, scope Scope, known map[Topic]int) {
 		t.scopes = append(t.scopes, &scopeRoutes{Scope: scope})
 	}
 	s := t.scopes[i]
-	for topic, weight := range t.announced {
-		if known[topic] != weight {
+	if !t.paused {
+		for topic, weight := range t.announced {
 			t.render(s, topic, weight)
 		}
-		delete(known, topic)
+		t.send(s, r)
 	}
-	for topic := range known {
-		t.render(s, topic, 0)
-	}
-	t.send(s, r)
 	s.routes = append(s.routes, r)
 }
 
-// Detach stops the announcements to r. Unless known is nil, it stores there the weights that the peer was sent.
-func (t *Table) Detach(r *transport.Conn, known map[Topic]int) {
+// Detach stops the announcements to r.
+func (t *Table) Detach(r *transport.Conn) {
 	t.sending.Lock()
 	defer t.sending.Unlock()
 	s := t.scopeOf(r)
@@ -193,14 +203,6 @@ func (t *Table) Detach(r *transport.Conn, known map[Topic]int) {
 	}
 	s.routes = slices.DeleteFunc(s.routes, func(other *transport.Conn) bool { return other == r })
 	t.scopes = slices.DeleteFunc(t.scopes, func(s *scopeRoutes) bool { return len(s.routes) == 0 })
-	if known == nil {
-		return
-	}
-	for topic, weight := range t.announced {
-		if s.Includes(topic.Account.Value()) {
-			known[topic] = weight
-		}
-	}
 }
 
 // scopeOf returns the scope of r, or nil if r is not attached. The caller holds sending.
@@ -264,4 +266,63 @@ func (t *Table) WithdrawQueue(topic Topic, withdraw func(Topic) bool) {
 	}
 	t.mu.Unlock()
 	t.Announce()
+}
+
+// Announcement is the weight that the peers know for a topic, or 0 if they know none.
+type Announcement struct {
+	Account string `state:"1"`
+	Subject string `state:"2"`
+	Queue   string `state:"3"`
+	Weight  int    `state:"4"`
+}
+
+// SetPaused stops all announcements during an upgrade, or catches up with them.
+func (t *Table) SetPaused(on bool) {
+	t.sending.Lock()
+	defer t.sending.Unlock()
+	t.paused = on
+	t.announce()
+}
+
+// Changes returns what was announced since the last call. The first call returns all announced interest, and
+// [Table.StopTracking] must follow it.
+func (t *Table) Changes() (list []Announcement) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	add := func(topic Topic, weight int) {
+		list = append(list, Announcement{topic.Account.Value(), topic.Subject, topic.Queue, weight})
+	}
+	if t.changed == nil {
+		list = make([]Announcement, 0, len(t.entries))
+		for _, e := range t.entries {
+			add(e.Topic, e.announced)
+		}
+	}
+	for topic, weight := range t.changed {
+		add(topic, weight)
+	}
+	t.changed = make(map[Topic]int)
+	return list
+}
+
+// StopTracking makes the next call of Changes the first.
+func (t *Table) StopTracking() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changed = nil
+}
+
+// Inherit records in a paused table what another process has announced. Only the difference is sent after the pause.
+func (t *Table) Inherit(list []Announcement) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, a := range list {
+		e := t.entry(Topic{unique.Make(a.Account), a.Subject, a.Queue})
+		e.announced = a.Weight
+		t.markDirty(e)
+	}
+	t.dirty = slices.DeleteFunc(t.dirty, func(e *entry) bool { // leaves little for the end of the pause
+		e.dirty = e.weight() != e.announced || e.members == 0
+		return !e.dirty
+	})
 }

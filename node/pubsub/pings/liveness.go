@@ -89,7 +89,9 @@ func (l *Liveness) State() (out int, sent time.Time, awaitsPong bool, rtt time.D
 	return l.out, l.sent, l.awaitsPong, l.rtt
 }
 
-// Restore returns a Liveness with the results of [Liveness.State].
-func Restore(out int, sent time.Time, awaitsPong bool, rtt time.Duration) Liveness {
-	return Liveness{out: out, sent: sent, awaitsPong: awaitsPong, rtt: rtt}
+// Restore continues from the results of [Liveness.State].
+func (l *Liveness) Restore(out int, sent time.Time, awaitsPong bool, rtt time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.out, l.sent, l.awaitsPong, l.rtt = out, sent, awaitsPong, rtt
 }

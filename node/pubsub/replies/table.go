@@ -26,11 +26,13 @@ const (
 // Reply describes an expected response.
 type Reply struct {
 	// Subject is the reply subject in the service's account. To is the reply subject in the requesting Account.
-	Subject, Account, To string
+	Subject string `state:"1"`
+	Account string `state:"2"`
+	To      string `state:"3"`
 	// Once is set if there is only one response. Otherwise each response restarts the timeout Threshold.
-	Once      bool
-	Threshold time.Duration
-	Expires   time.Time
+	Once      bool          `state:"4"`
+	Threshold time.Duration `state:"5"`
+	Expires   time.Time     `state:"6"`
 }
 
 // Table holds the pending replies of one account's services. All its subjects share a prefix, so peers need only
@@ -166,13 +168,6 @@ func (t *Table) All() (all []Reply) {
 		}
 	}
 	return all
-}
-
-// IsUsed reports whether the table has ever had a reply.
-func (t *Table) IsUsed() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.bySubject != nil
 }
 
 // Restore gives an unused table the prefix and the replies of another one.
