@@ -11,6 +11,7 @@ import (
 	"shoal/command/admin"
 	"shoal/command/client"
 	"shoal/command/console"
+	"shoal/command/precheck"
 	"shoal/command/secrets"
 	"shoal/command/upgrade"
 	"shoal/command/usage"
@@ -31,6 +32,9 @@ func run(args []string, std console.Streams) int {
 	if err := execute(args, std); err != nil {
 		if status, ok := errors.AsType[upgrade.ExitStatus](err); ok {
 			return int(status)
+		}
+		if errors.Is(err, precheck.ErrUnsupported) {
+			return 2 // the report has the details
 		}
 		if config.HasInvitation(err.Error()) {
 			err = config.ErrInvitation // keep the token out of the logs of scripts
@@ -81,7 +85,7 @@ func newApp(args []string, std console.Streams, from *upgrade.Predecessor) *cli.
 		Commands: slices.Concat(
 			client.Commands(std),
 			admin.Commands(std),
-			[]*cli.Command{passwdCommand(std)},
+			[]*cli.Command{precheck.Command(std, serverParser{}), passwdCommand(std)},
 		),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -90,25 +94,33 @@ func newApp(args []string, std console.Streams, from *upgrade.Predecessor) *cli.
 			if settings.signal != "" {
 				return sendSignal(settings.signal)
 			}
-			if c.IsSet("config") && settings.configFile == "" {
-				return errors.New("--config: is empty, leave it out to run without a file")
-			}
-			if c.IsSet("invite") && settings.invite == "" {
-				return errors.New("--invite: is empty, leave it out to start a new cluster")
-			}
-			for _, name := range c.LocalFlagNames() {
-				// A misplaced token would leak as a server name or a file name.
-				if name != "invite" && config.HasInvitation(c.String(name)) {
-					return fmt.Errorf("%s: %w", usage.Dashed(name), config.ErrInvitation)
-				}
-			}
-			for _, secret := range []string{"user", "pass", "auth", "cluster_pass_file"} {
-				// An unset variable in a script must not open the server to everybody.
-				if c.IsSet(secret) && c.String(secret) == "" {
-					return fmt.Errorf("--%s: is empty, leave it out to run without authentication", secret)
-				}
+			if err := checkFlags(c); err != nil {
+				return err
 			}
 			return start(c.Context, settings, args[1:], std, from)
 		},
 	}
+}
+
+// checkFlags refuses server flags that are empty or hold a misplaced invitation.
+func checkFlags(c *cli.Context) error {
+	if c.IsSet("config") && c.String("config") == "" {
+		return errors.New("--config: is empty, leave it out to run without a file")
+	}
+	if c.IsSet("invite") && c.String("invite") == "" {
+		return errors.New("--invite: is empty, leave it out to start a new cluster")
+	}
+	for _, name := range c.LocalFlagNames() {
+		// A misplaced token would leak as a server name or a file name.
+		if name != "invite" && config.HasInvitation(c.String(name)) {
+			return fmt.Errorf("%s: %w", usage.Dashed(name), config.ErrInvitation)
+		}
+	}
+	for _, secret := range []string{"user", "pass", "auth", "cluster_pass_file"} {
+		// An unset variable in a script must not open the server to everybody.
+		if c.IsSet(secret) && c.String(secret) == "" {
+			return fmt.Errorf("--%s: is empty, leave it out to run without authentication", secret)
+		}
+	}
+	return nil
 }

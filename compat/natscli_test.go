@@ -20,18 +20,6 @@ import (
 	"shoal/compat/internal/broker"
 )
 
-// natsCLIPath returns the path of the nats CLI. The first call builds it, unless NATS_CLI_BIN is set.
-var natsCLIPath = sync.OnceValues(func() (string, error) {
-	if path := os.Getenv("NATS_CLI_BIN"); path != "" {
-		return path, nil
-	}
-	path := filepath.Join(broker.BuildDir(), "nats")
-	if output, err := exec.Command("go", "build", "-C", "natscli", "-o", path, "github.com/nats-io/natscli/nats").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build nats: %w\n%s", err, output)
-	}
-	return path, nil
-})
-
 // natsCLI runs the nats CLI against one node.
 type natsCLI struct {
 	path, home, url string
@@ -96,7 +84,7 @@ func TestNatsTool(t *testing.T) {
 		t.Skip("it takes long to build")
 	}
 	t.Parallel()
-	path, err := natsCLIPath()
+	path, err := broker.Tool.Binary()
 	must(t, err)
 	var shapes [2]map[string]map[string]string
 	t.Run("clusters", func(t *testing.T) {

@@ -82,7 +82,7 @@ func TestNatsToolStreams(t *testing.T) {
 		t.Skip("it takes long to build")
 	}
 	t.Parallel()
-	path, err := natsCLIPath()
+	path, err := broker.Tool.Binary()
 	must(t, err)
 	commands, err := os.ReadFile("testdata/natscli-streams.txt")
 	must(t, err)

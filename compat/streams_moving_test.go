@@ -89,7 +89,7 @@ func TestBackupsBetweenServers(t *testing.T) {
 		t.Skip("it takes long to build")
 	}
 	t.Parallel()
-	path, err := natsCLIPath()
+	path, err := broker.Tool.Binary()
 	must(t, err)
 	sides := startSides(t)
 	for i, from := range sides {
@@ -274,7 +274,7 @@ func TestImportUnderLoad(t *testing.T) {
 	if testing.Short() {
 		return
 	}
-	path, err := natsCLIPath()
+	path, err := broker.Tool.Binary()
 	must(t, err)
 	back := &natsCLI{path, t.TempDir(), from.url}
 	back.run(t, "u", "stream", "edit", "ORDERS", "--subjects", "ORDERS.*", "--force")

@@ -116,6 +116,23 @@ func Default() *Settings {
 // Load reads a file and applies it to the default settings. The error is an [Error], or an [Errors] with all
 // problems found. If ignoreUnsupported is set, unsupported features cause warnings instead of errors.
 func Load(path string, ignoreUnsupported bool) (*Settings, []Warning, error) {
+	s, warnings, err := loadPartly(path, ignoreUnsupported)
+	if err != nil {
+		return nil, warnings, err
+	}
+	return s, warnings, nil
+}
+
+// Inspect is like [Load], but ignores unsupported features, and returns the valid settings even if others have
+// errors. keys is the number of known keys. s is nil if the syntax is wrong.
+func Inspect(path string) (s *Settings, keys int, err error) {
+	if s, _, err = loadPartly(path, true); s == nil {
+		return nil, 0, err
+	}
+	return s, len(s.keys), err
+}
+
+func loadPartly(path string, ignoreUnsupported bool) (*Settings, []Warning, error) {
 	values, digest, warnings, err := parse(path)
 	if err != nil {
 		return nil, nil, err
@@ -128,10 +145,7 @@ func Load(path string, ignoreUnsupported bool) (*Settings, []Warning, error) {
 	file := unwrap(values, Position{File: path})
 	l.server(l.block(&file, ""))
 	warnings, err = l.result()
-	if err != nil {
-		return nil, warnings, err
-	}
-	return s, warnings, nil
+	return s, warnings, err
 }
 
 // Position returns the position of an option in the file. option is a key path such as cluster.pool_size, or the

@@ -62,7 +62,7 @@ func duplicateKeys(path, text string) (warnings []Warning) {
 			continue
 		}
 		at := Position{path, lineOf(text, k.at), k.at - strings.LastIndex(text[:k.at], "\n")}
-		warnings = append(warnings, Warning{at, fmt.Sprintf(
+		warnings = append(warnings, Warning{Position: at, Text: fmt.Sprintf(
 			"%s: overrides the same key in line %d; merge them or remove one", k.name, lineOf(text, k.previous))})
 	}
 	return warnings

@@ -33,6 +33,18 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.String() + ": " + e.Text }
 
+// UndefinedError is the error for a variable that has no value.
+type UndefinedError struct {
+	Err  *Error
+	Name string // may be a part of a secret that lacks its quotes
+}
+
+// Error implements error.
+func (e *UndefinedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *UndefinedError) Unwrap() error { return e.Err }
+
 // Errors lists all errors in a configuration, in file order.
 type Errors []*Error
 
@@ -49,6 +61,8 @@ func (e Errors) Error() string {
 type Warning struct {
 	Position
 	Text string
+	// Unsupported names the setting and what shoal lacks, if the warning replaces an error.
+	Unsupported string
 }
 
 // String formats the warning like an error.
@@ -74,14 +88,14 @@ func (l *loader) errorf(at Position, format string, args ...any) {
 }
 
 func (l *loader) warnf(at Position, format string, args ...any) {
-	l.warnings = append(l.warnings, Warning{at, fmt.Sprintf(format, args...)})
+	l.warnings = append(l.warnings, Warning{Position: at, Text: fmt.Sprintf(format, args...)})
 }
 
 // refuse records an unsupported feature as an error, or as a warning if ignoreUnsupported is set.
 func (l *loader) refuse(at Position, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if l.ignoreUnsupported {
-		l.warnf(at, "%s: ignored", text)
+		l.warnings = append(l.warnings, Warning{at, text + ": ignored", text})
 		return
 	}
 	l.errorf(at, "%s; remove it, or start with --ignore_unsupported", text)

@@ -49,6 +49,14 @@ func parse(path string) (_ map[string]any, digest string, warnings []Warning, er
 // include matches an include directive.
 var include = regexp.MustCompile(`(?m)^(?:[^#/\n]*[\s{;,])?include\s+(?:'([^'\n]+)'|"([^"\n]+)"|([^\s'"#;]+))`)
 
+// Includes returns the files that the text of a configuration includes, relative to its directory.
+func Includes(text string) (names []string) {
+	for _, m := range include.FindAllStringSubmatch(text, -1) {
+		names = append(names, m[1]+m[2]+m[3])
+	}
+	return names
+}
+
 // maxIncludeDepth limits the nesting of includes.
 const maxIncludeDepth = 64
 
@@ -133,7 +141,7 @@ func (s sources) syntaxError(path string, err error) error {
 	}
 	if m := noVariable.FindStringSubmatch(text); m != nil {
 		at.Line = number(m[2])
-		return &Error{at, s.undefinedVariable(path, m[1])}
+		return &UndefinedError{&Error{at, s.undefinedVariable(path, m[1])}, m[1]}
 	}
 	if m := badVariable.FindStringSubmatch(text); m != nil {
 		at.Line = number(m[1])

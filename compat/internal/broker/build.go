@@ -50,6 +50,9 @@ var Shoal = Kind{
 	},
 }
 
+// Tool is the nats command line tool. It is not a server, so only [Kind.Binary] applies.
+var Tool = Kind{Name: "nats", binaryEnv: "NATS_CLI_BIN", buildDir: "natscli", buildPackage: "github.com/nats-io/natscli/nats"}
+
 // configFile writes a configuration file, and returns the flags for it.
 func configFile(dir, text string) ([]string, error) {
 	file := filepath.Join(dir, "server.conf")
