@@ -1,6 +1,7 @@
 package jetstream
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -21,6 +22,9 @@ func (s *Service) Prepare(draft []byte) (*suspension.Heir, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if h.Domain != s.options().Domain { // it is part of the subjects of acknowledgements
+		return nil, errors.New("jetstream.domain: it cannot change in an upgrade; restart the server")
 	}
 	s.heir = h
 	h.Subscribe(s.broker, s.log)

@@ -117,7 +117,10 @@ func (s *Service) detach(ctx context.Context) (draft []byte, err error) {
 	if err := s.checkSuspension(); err != nil {
 		return nil, err
 	}
-	state := suspension.State{Format: streams.Format, StoreDir: streamsDir(s.options().StoreDir), Requests: s.requests.export(), Since: since}
+	state := suspension.State{
+		Format: streams.Format, StoreDir: streamsDir(s.options().StoreDir), Requests: s.requests.export(), Since: since,
+		Domain: s.options().Domain,
+	}
 	for _, a := range accounts {
 		s.mode.suspendAccount(a)
 		state.Accounts = append(state.Accounts, suspension.Account{Name: a.name, API: a.api.Interest(), Requests: a.requests.export()})

@@ -4,12 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"runtime"
+	"sync"
 	"testing"
 	"time"
+	"weak"
 
+	"github.com/nats-io/nats.go"
 	js "github.com/nats-io/nats.go/jetstream"
 
 	"shoal/node"
+	"shoal/node/handover"
 	"shoal/wire/wiretest"
 )
 
@@ -43,6 +49,52 @@ func (s *server) failUpgrade() {
 	u.End(errors.New("the new process has ended"))
 }
 
+// upgrade replaces the node. It tries again if a busy machine misses a deadline.
+func (s *server) upgrade() {
+	s.t.Helper()
+	wiretest.Eventually(s.t, "the upgrade is in time", func() bool {
+		old, o := s.Node, s.options
+		o.Predecessor = new(old.Identity())
+		next, err := node.New(o)
+		check(s.t, err)
+		a, b, err := handover.Pair()
+		check(s.t, err)
+		var taking sync.WaitGroup
+		taking.Go(func() {
+			defer b.Close()
+			next.TakeOver(context.Background(), handover.NewConn(b)) // HandOver gets its error
+		})
+		_, err = old.HandOver(context.Background(), handover.NewConn(a), node.HandOverOptions{RelayTime: time.Hour})
+		a.Close()
+		if taking.Wait(); errors.Is(err, os.ErrDeadlineExceeded) {
+			return false
+		}
+		check(s.t, err)
+		s.Node = next
+		s.t.Cleanup(func() { old.Shutdown(context.Background()) })
+		return true
+	})
+}
+
+func TestRelayKeepsNoStreams(t *testing.T) {
+	s := startServer(t, inCluster("a", nil), func(o *node.Options) { o.JetStream.FS, o.JetStream.StoreDir = nil, t.TempDir() })
+	relayed, err := nats.Connect("", nats.InProcessServer(s.Node), nats.NoReconnect(), nats.Timeout(wiretest.Timeout))
+	check(t, err)
+	defer relayed.Close()
+	r := beginWork(s, "memory")
+	_, err = relayed.Request("$JS.API.INFO", nil, wiretest.Timeout)
+	check(t, err)
+	engine := weak.Make(s.JetStream().Cluster().Engine())
+	s.upgrade()
+	endWork(r)
+	wantWork(t, r.next)
+	wiretest.Eventually(t, "the old engine is freed", func() bool {
+		runtime.GC()
+		return engine.Value() == nil
+	})
+	check(t, relayed.Flush())
+}
+
 func TestStepDownGivesPublishersNoError(t *testing.T) {
 	list, urls := startOnDisk(t, 3)
 	l := newLoad(t, time.Millisecond, urls...)
@@ -65,7 +117,7 @@ func TestUpgradeUnderLoad(t *testing.T) {
 			l.add("file", js.FileStorage, count)
 			l.add("memory", js.MemoryStorage, 1)
 			for _, s := range list {
-				for _, step := range []func(){s.failUpgrade} {
+				for _, step := range []func(){s.failUpgrade, s.upgrade} {
 					step()
 					l.await()
 				}

@@ -130,3 +130,34 @@ func FuzzRestore(f *testing.F) {
 		s.Apply(entry, new(Output))
 	})
 }
+
+// FuzzImage checks that no image causes a panic. Its seeds check that a restored state goes on like its original.
+func FuzzImage(f *testing.F) {
+	logs, changes := sampleLogs()
+	apply := func(s *State, records []byte, after time.Duration) {
+		entry := append(NewEntry(nil), records...)
+		Stamp(entry, epoch+int64(after), 0)
+		s.Apply(entry, new(Output))
+	}
+	for _, log := range logs {
+		s := New(nil)
+		for i, records := range [][]byte{log, changes, nil} {
+			restored, err := RestoreImage(s.Image())
+			equal(f, err, nil)
+			apply(s, records, time.Duration(i)*6*time.Second)
+			apply(restored, records, time.Duration(i)*6*time.Second)
+			equal(f, string(restored.Image()), string(s.Image()))
+			equal(f, restored.Usage("A"), s.Usage("A"))
+			f.Add(s.Image())
+		}
+	}
+	f.Fuzz(func(t *testing.T, image []byte) {
+		if s, err := RestoreImage(image); err == nil {
+			for _, st := range s.Streams() {
+				st.State()
+				st.Read(new(Batch), nil, 0, 0, 0)
+			}
+			apply(s, changes, time.Minute)
+		}
+	})
+}

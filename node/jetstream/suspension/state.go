@@ -25,6 +25,7 @@ type State struct {
 	Standing *cluster.Standing `state:"4"` // nil without a cluster port
 	Requests Counts            `state:"5"`
 	Since    time.Time         `state:"6"`
+	Domain   string            `state:"7"`
 }
 
 // Counts are the numbers of API requests.
