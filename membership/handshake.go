@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 )
 
 // Version is the version of the gossip protocol, including the stream handshake. Members with different
@@ -49,7 +50,9 @@ func keyProof(key, nonce []byte) []byte {
 // dialHandshake runs the dialer's side of the handshake.
 func (s *stream) dialHandshake(keys [][]byte) error {
 	var hello [1 + nonceSize]byte
-	if _, err := io.ReadFull(s.Conn, hello[:]); err != nil {
+	if _, err := io.ReadFull(s.Conn, hello[:]); errors.Is(err, os.ErrDeadlineExceeded) {
+		return fmt.Errorf("the other server did not respond in time: %w", err)
+	} else if err != nil {
 		return fmt.Errorf("the other server does not accept gossip from this one; does it have the cluster password? (%w)", err)
 	}
 	encrypted := hello[0] != 0
