@@ -26,6 +26,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"shoal/compat/internal/broker"
+	"shoal/wire/wiretest"
 )
 
 // objects holds the Kubernetes objects in deploy/kubernetes.
@@ -289,7 +290,7 @@ func flagsOf(c *core.Container) map[string]string {
 type pod struct {
 	cmd   *exec.Cmd
 	env   []string
-	log   *logBuffer
+	log   *wiretest.Log
 	ended <-chan struct{}
 	ports struct{ NATS, Cluster, Monitoring []string }
 }

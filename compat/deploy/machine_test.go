@@ -18,6 +18,7 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 
 	"shoal/compat/internal/broker"
+	"shoal/wire/wiretest"
 )
 
 // installPath is the path of the program in the systemd unit.
@@ -59,7 +60,7 @@ type machine struct {
 // serverProcess is a running server.
 type serverProcess struct {
 	cmd         *exec.Cmd
-	log         *logBuffer
+	log         *wiretest.Log
 	ended       <-chan struct{}
 	awaitNotify func(want string) // waits for a notification to systemd
 }

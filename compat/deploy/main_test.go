@@ -1,17 +1,16 @@
 package deploy
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"sync"
 	"testing"
 	"time"
 
 	"shoal/compat/internal/broker"
+	"shoal/wire/wiretest"
 )
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
@@ -57,29 +56,11 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// logBuffer collects a server's output. It is safe for concurrent use.
-type logBuffer struct {
-	mu  sync.Mutex // guards log
-	log bytes.Buffer
-}
-
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.log.Write(p)
-}
-
-func (b *logBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.log.String()
-}
-
 // startProcess runs a command until the test ends. It returns the log and a channel that is closed on exit. A
 // failed test prints the log.
-func startProcess(t *testing.T, cmd *exec.Cmd) (log *logBuffer, ended <-chan struct{}) {
+func startProcess(t *testing.T, cmd *exec.Cmd) (log *wiretest.Log, ended <-chan struct{}) {
 	t.Helper()
-	log = &logBuffer{}
+	log = &wiretest.Log{}
 	cmd.Stderr = log
 	must(t, cmd.Start())
 	done := make(chan struct{})

@@ -12,6 +12,7 @@ import (
 	"shoal/streams/cluster"
 	"shoal/streams/disk/disktest"
 	"shoal/streams/link/linktest"
+	"shoal/wire/wiretest"
 )
 
 // Cluster is a set of nodes on one network, where each has its name as its server ID.
@@ -22,7 +23,7 @@ type Cluster struct {
 
 	t     testing.TB
 	nodes atomic.Pointer[[]*Node]
-	log   sharedLog
+	log   wiretest.Log // of all nodes
 }
 
 // New returns a cluster without nodes. The end of the test stops them, and shows their log after a failure.

@@ -2,29 +2,11 @@ package clustertest
 
 import (
 	"fmt"
-	"strings"
-	"sync"
 	"time"
 )
 
-// sharedLog collects the lines of all nodes.
-type sharedLog struct {
-	mu   sync.Mutex // guards text
-	text strings.Builder
-}
-
-func (l *sharedLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
 // Log returns what all nodes have logged.
-func (c *Cluster) Log() string {
-	c.log.mu.Lock()
-	defer c.log.mu.Unlock()
-	return c.log.text.String()
-}
+func (c *Cluster) Log() string { return c.log.String() }
 
 // Note adds a line of the test to the log.
 func (c *Cluster) Note(format string, args ...any) {
