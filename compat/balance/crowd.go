@@ -99,7 +99,7 @@ func (w *crowd) connect(i int) (err error) {
 		_, err := fmt.Fprintln(w.scripts[web], i, url, name)
 		return err
 	}
-	options := []nats.Option{nats.Name(name), nats.NoCallbacksAfterClientClose(),
+	options := []nats.Option{nats.Name(name), nats.Timeout(20 * time.Second), nats.NoCallbacksAfterClientClose(),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // the default prints each redirection
 		nats.DisconnectErrHandler(func(*nats.Conn, error) { w.note(i, false) }),
 		nats.ReconnectHandler(func(*nats.Conn) { w.note(i, true) })}

@@ -16,6 +16,9 @@ const (
 	arrivalTime = 5 * time.Second
 	// maxUnderWay is the number of overdue clients at which a server waits. It is also the size of the first round.
 	maxUnderWay = 5
+	// webRetries is the number of further refusals for nats.js over WebSocket. With each INFO, it adds its current
+	// server to its list once more.
+	webRetries = 4
 	// moveGap spreads the logins of a round.
 	moveGap = time.Millisecond
 	// firstPoll is the first pause between the questions for arrivals. Each further one is half as long again.
@@ -110,6 +113,9 @@ func (b *Balancer) exchange(ctx context.Context, planned []*move, now time.Time)
 		case isJavaScript(m.traits):
 			address := addressKey(m.traits.IP, m.traits.WebSocket)
 			refuseHere, refuseElsewhere = append(refuseHere, address), append(refuseElsewhere, address)
+			if m.traits.WebSocket {
+				refuseHere = append(refuseHere, slices.Repeat([]key{address}, webRetries)...)
+			}
 		case m.traits.Lang == "go": // known to try the next server at once
 			refuseElsewhere = append(refuseElsewhere, m.key)
 		}

@@ -48,10 +48,11 @@ func (s *Server) Move(ctx context.Context, id uint64, urls []string) bool {
 		end.BeforeRest = func() { c.awaitSubscription(inbox) }
 	}
 	if c.acceptsInfo.Load() {
-		// Libraries drop the discovered addresses that INFO leaves out. This server stays as the way back.
-		own, web := s.OwnURLs()
+		// Libraries drop the discovered addresses that INFO leaves out. This server stays as the way back,
+		// except for WebSocket clients: nats.js would add it to its list a second time.
+		own, _ := s.OwnURLs()
 		if c.web != nil {
-			own = web
+			own = nil
 		}
 		c.SendLine(s.infoLine(c, slices.Concat(urls, own[:min(1, len(own))]), false))
 	}

@@ -16,7 +16,7 @@
 const char connect_line[] =
 	"CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":true,\"lang\":\"c\","
 	"\"version\":\"1.0.0\",\"protocol\":1,\"headers\":true,\"no_responders\":true,"
-	"\"name\":\"loadgen\"}\r\n";
+	"\"name\":\"loadgen no-balance\"}\r\n";
 
 // dial opens a TCP connection with read and write timeouts, so that a hung
 // server fails the run instead of blocking it.

@@ -132,7 +132,7 @@ func (n *Node) Log() string {
 func (n *Node) Connect(options ...nats.Option) (*nats.Conn, error) {
 	all := []nats.Option{
 		nats.SetCustomDialer(n.namespace), nats.NoReconnect(), nats.IgnoreDiscoveredServers(),
-		nats.Timeout(10 * time.Second), nats.PingInterval(time.Hour),
+		nats.Timeout(10 * time.Second), nats.PingInterval(time.Hour), nats.Name("no-balance"),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // errors show up as lost messages
 	}
 	nc, err := nats.Connect("nats://127.0.0.1:"+clientPort, append(all, options...)...)

@@ -65,7 +65,7 @@ func sendRequest(nc *nats.Conn, subject string) error {
 
 // Connect connects a client that ignores discovered servers and so stays with this node.
 func (n *Node) Connect(options ...nats.Option) (*nats.Conn, error) {
-	all := append([]nats.Option{nats.Timeout(10 * time.Second), nats.IgnoreDiscoveredServers()}, options...)
+	all := append([]nats.Option{nats.Timeout(10 * time.Second), nats.IgnoreDiscoveredServers(), nats.Name("no-balance")}, options...)
 	nc, err := nats.Connect(n.URL(), all...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", n, err)
