@@ -123,8 +123,11 @@ func TestMonitoringPortFlags(t *testing.T) {
 		{file, "-m 0 -ms 8443", config.Monitor{Host: "10.0.0.1", HTTPSPort: 8443}},
 		{writeConfig(t, "http: 0"), "", config.Monitor{}},
 		{writeConfig(t, "http_port: 0"), "", config.Monitor{}},
-		{writeConfig(t, "http_base_path: /a"), "", config.Monitor{BasePath: "/a"}},
-		{writeConfig(t, "port: 4333"), "", config.Monitor{}},
+		{writeConfig(t, "http_base_path: /a"), "", defaultMonitor("/a")},
+		{writeConfig(t, "port: 4333"), "", standard},
+		{writeConfig(t, "port: 4333"), "-m 8000", config.Monitor{Port: 8000}},
+		{writeConfig(t, "monitor_port: 0"), "", config.Monitor{}},
+		{writeConfig(t, "https_port: 8443"), "", config.Monitor{HTTPSPort: 8443}},
 	} {
 		s, _, err := readSettings(tt.path, false, strings.Fields(tt.args))
 		if err != nil {
@@ -132,6 +135,30 @@ func TestMonitoringPortFlags(t *testing.T) {
 		}
 		if s.Monitor != tt.want {
 			t.Errorf("%q with %q: %+v, want %+v", tt.path, tt.args, s.Monitor, tt.want)
+		}
+	}
+}
+
+// TestHTTPAPISetting publishes over HTTP after each of several reloads.
+func TestHTTPAPISetting(t *testing.T) {
+	const users = "authorization { user: a, password: b }\n"
+	path := writeConfig(t, "")
+	s := startServer(t, "-c", path, "-m", "-1")
+	defer http.DefaultClient.CloseIdleConnections()
+	for text, want := range map[string]int{"": 200, "http_api: false": 403, users: 403, users + "http_api: true": 200} {
+		rewrite(t, path, text)
+		mustRun(t, "", "reload", "--node", s.port())
+		r, err := http.Post(strings.Replace(s.urls.Monitoring[0], "//", "//a:b@", 1)+"/pub/a", "", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Body.Close(); r.StatusCode != want {
+			t.Errorf("%q: %s, want %d", text, r.Status, want)
+		}
+	}
+	for flag, want := range map[string]bool{"--http_api": true, "--http_api=false": false} {
+		if s, _, err := readSettings(path, false, []string{flag}); err != nil || *s.HTTPAPI != want {
+			t.Errorf("%s has no effect: %v", flag, err)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"shoal/command/admin"
 	"shoal/node"
 	"shoal/node/config"
-	"shoal/node/monitor"
 )
 
 // endpoints holds the listeners and files through which tools reach a server. Fields that are not configured
@@ -131,7 +130,7 @@ func (x *endpoints) serve(before *endpoints, m *serverState, logger *slog.Logger
 	maxConns := min(maxHTTPConnections, m.node.MaxMonitorConns())
 	if x.monitoring != nil && x.monitoring != before.monitoring {
 		x.monitoring.writeTimeout = monitorWriteTimeout
-		x.monitoring.serve(m.restrictOrigins(m.underBasePath(monitor.NewHandler(m.monitor))), maxConns, logger)
+		x.monitoring.serve(m.pages(), maxConns, logger)
 	}
 	m.listener.Store(x.monitoring)
 	if x.profiling != nil && x.profiling != before.profiling {

@@ -191,7 +191,9 @@ func (d *daemon) handOver(ctx context.Context, req upgrade.Request, start func()
 	}
 	r.Action, r.PID, r.RelayTime = upgrade.Upgraded, next.PID, options.RelayTime
 	r.Pause, r.Clients, r.Routes, r.Relayed = got.Pause, got.Clients, got.Routes, got.Relayed
-	err = errors.Join(err, next.Finish(r, upgrade.Figures{Monitor: d.monitor.Memory(), Balance: d.balancer.State(), Sequence: d.system.Sequence()}))
+	err = errors.Join(err, next.Finish(r, upgrade.Figures{
+		Monitor: d.monitor.Memory(), Logins: d.control.Logins(), Balance: d.balancer.State(), Sequence: d.system.Sequence(),
+	}))
 	if next.PID != os.Getpid() { // two containers can have the same PID, and then the same files
 		d.endpoints.removeFiles()
 	}

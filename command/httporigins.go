@@ -58,15 +58,18 @@ func (s *settings) isHost(hostport string) bool {
 	if _, err := netip.ParseAddr(host); err == nil || host == "" { // browsers always send a host
 		return true
 	}
+	return slices.Contains(s.HTTPOrigins, anyOrigin) ||
+		slices.ContainsFunc(s.hostNames(), func(name string) bool { return strings.EqualFold(name, host) })
+}
+
+// hostNames returns the known names of this server.
+func (s *settings) hostNames() []string {
 	machine, _ := os.Hostname()
 	names := []string{"localhost", machine, s.monitorHost()}
 	for _, o := range s.HTTPOrigins {
-		if o == anyOrigin {
-			return true
-		}
 		if u, err := url.Parse(o); err == nil {
 			names = append(names, u.Hostname())
 		}
 	}
-	return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, host) })
+	return names
 }

@@ -220,6 +220,7 @@ func (d *daemon) build(s *settings, from *upgrade.Predecessor) error {
 	d.monitor = monitor.New(d.serverState)
 	d.balancer = balance.New(n, func() bool { return !d.settings().NoBalance })
 	d.monitor.WatchBalancer(d.balancer)
+	d.control = d.newControl()
 	d.system = system.New(n, d.monitor, func(ctx context.Context) error {
 		_, err := d.requestReload(ctx)
 		return err

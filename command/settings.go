@@ -42,9 +42,7 @@ type settings struct {
 
 func newSettings() *settings {
 	s := config.Default()
-	// The default dashboard applies only without a configuration file. It is optional, because another server
-	// may use port 8222.
-	s.Monitor = config.Monitor{Host: "127.0.0.1", Port: 8222, Optional: true}
+	s.Monitor = defaultMonitor("")
 	return &settings{Settings: s}
 }
 
@@ -58,6 +56,7 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 		if s.Settings, warnings, err = config.Load(path, ignoreUnsupported); err != nil {
 			return nil, warnings, err
 		}
+		s.applyDefaultMonitor()
 	}
 	inFile := s.Node.Cluster
 	set := flag.NewFlagSet("", flag.ContinueOnError)
@@ -78,7 +77,12 @@ func readSettings(path string, ignoreUnsupported bool, args []string) (*settings
 			Text: "--cluster names no user, so the password in cluster { authorization } is ignored, and any server can join"})
 	}
 	s.applyStreamFlags(set)
-	set.Visit(func(f *flag.Flag) { s.ForgetPosition(f.Name) })
+	set.Visit(func(f *flag.Flag) {
+		s.ForgetPosition(f.Name)
+		if f.Name == "http_api" {
+			s.HTTPAPI = new(f.Value.String() == "true")
+		}
+	})
 	s.applyFlags()
 	s.applyProgramName(os.Args[0])
 	at, _ := s.Position("allow_non_tls")
@@ -232,6 +236,8 @@ func (s *settings) flags() []cli.Flag {
 			DefaultText: "8222, on localhost only", Value: monitorPortValue{&s.Monitor, &s.Monitor.Port}},
 		&cli.GenericFlag{Category: categoryHTTP, Name: "https_port", Aliases: []string{"ms"},
 			Usage: "like --http_port, but over HTTPS, `PORT`", DefaultText: "off", Value: monitorPortValue{&s.Monitor, &s.Monitor.HTTPSPort}},
+		&cli.BoolFlag{Category: categoryHTTP, Name: "http_api",
+			Usage: "serve /pub, /sub and /request also with users and to other machines; --http_api=false turns them off"},
 		&cli.GenericFlag{Category: categoryHTTP, Name: "http_origins",
 			Usage: "web origins that may read the monitoring pages, such as https://example.com, separated by commas; * allows " +
 				"all, `ORIGINS`",

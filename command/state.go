@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shoal/node"
+	"shoal/node/control"
 	"shoal/node/monitor"
 )
 
@@ -26,6 +27,7 @@ const (
 type serverState struct {
 	node      *node.Node
 	monitor   *monitor.Monitor
+	control   *control.Server
 	current   atomic.Pointer[settings] // replaced by a reload
 	loaded    atomic.Pointer[time.Time]
 	listener  atomic.Pointer[httpServer] // nil if monitoring is off

@@ -46,6 +46,7 @@ func (d *daemon) takeOver(ctx context.Context, from *upgrade.Predecessor) (err e
 	} else {
 		d.monitor.Restore(final.Monitor)
 		d.balancer.Restore(final.Balance)
+		d.control.InheritLogins(final.Logins)
 		d.system.AdvanceSequence(final.Sequence - early.Sequence)
 	}
 	d.log.own()

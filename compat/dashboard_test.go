@@ -76,7 +76,8 @@ func (s *dashboardPage) call(method string, params map[string]any) {
 func (s *dashboardPage) press(key string) {
 	s.t.Helper()
 	for _, kind := range []string{"keyDown", "keyUp"} {
-		s.call("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "code": key})
+		s.call("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "code": key,
+			"windowsVirtualKeyCode": map[string]int{"Enter": 13, "Escape": 27}[key]})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"shoal/node/auth"
 	"shoal/node/clients"
+	"shoal/node/transport"
 	"shoal/streams/api"
 	"shoal/wire"
 )
@@ -160,16 +161,22 @@ func (n *Node) Advertise(hostport string) error {
 
 // InProcessConn returns the client side of a connection to the node that uses no socket. It satisfies the
 // InProcessServer option of nats.go. The node must be running.
-func (n *Node) InProcessConn() (net.Conn, error) {
+func (n *Node) InProcessConn() (net.Conn, error) { return n.InProcessConnFrom(nil) }
+
+// InProcessConnFrom is InProcessConn on behalf of a remote client. Logs, reports and limits use its address.
+func (n *Node) InProcessConnFrom(remote net.Addr) (net.Conn, error) {
 	if n.Addr() == nil {
 		return nil, errNotStarted
 	}
 	ours, theirs := net.Pipe()
-	if err := n.clients.ServeConn(ours); err != nil {
+	if err := n.clients.ServeConn(transport.WithRemote(ours, remote)); err != nil {
 		return nil, err
 	}
 	return theirs, nil
 }
+
+// LoginLimiter returns the limiter of failed logins. Other ways to log in must share it.
+func (n *Node) LoginLimiter() *auth.Limiter { return n.clients.LoginLimiter() }
 
 // Accepting reports whether the connection limit and the free file descriptors allow another client.
 func (n *Node) Accepting() bool { return !n.broker.Engine.OutOfFiles() && !n.clients.Stats().Full }

@@ -79,6 +79,7 @@ type Figures struct {
 	Monitor  monitor.Memory `state:"1"`
 	Sequence uint64         `state:"2"` // number of the last message of the system service
 	Balance  balance.State  `state:"3"`
+	Logins   []byte         `state:"4"` // of the dashboard
 }
 
 type summary struct {

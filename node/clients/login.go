@@ -170,3 +170,6 @@ func (c *client) authenticate(a Authenticator, credentials auth.Credentials) (*a
 	}
 	return id, nil
 }
+
+// LoginLimiter returns the limiter of failed logins.
+func (s *Server) LoginLimiter() *auth.Limiter { return s.options().LoginLimiter }

@@ -35,7 +35,9 @@ type Settings struct {
 	// HTTPOrigins lists other origins whose pages may read the monitoring endpoints, such as
 	// https://example.com. * allows all origins.
 	HTTPOrigins []string
-	Log         Log
+	// HTTPAPI turns /pub, /sub and /request on or off. If it is nil, they serve this machine unless there are users.
+	HTTPAPI *bool
+	Log     Log
 	// ProfilePort serves Go's profiles on the loopback interface; 0 is off.
 	ProfilePort int
 

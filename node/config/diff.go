@@ -91,6 +91,7 @@ func (s *Settings) options() []option {
 		{"trace", s.Log.Trace, false},
 		{"http", s.Monitor.address(), false},
 		{"http_origins", list(s.HTTPOrigins), false},
+		{"http_api", onOffDefault(s.HTTPAPI), false},
 		{"prof_port", s.ProfilePort, false},
 		{"pid_file", s.PIDFile, false},
 		{"ports_file_dir", s.PortsDir, false},
@@ -175,6 +176,13 @@ func (s *Settings) webSocketOptions() []option {
 func (m Monitor) address() Monitor {
 	m.Optional = false
 	return m
+}
+
+func onOffDefault(on *bool) string {
+	if on == nil {
+		return "default"
+	}
+	return onOff(*on)
 }
 
 func onOff(on bool) string {

@@ -171,6 +171,11 @@ func (b *block) monitoring(s *Settings) {
 	b.listenOr(&m.Host, &m.HTTPSPort, 0, "https", nil, []string{"https_port"})
 	b.text(&m.BasePath, "http_base_path")
 	s.HTTPOrigins, _ = b.texts("http_origins")
+	var api bool
+	b.flag(&api, "http_api")
+	if _, set := s.Position("http_api"); set {
+		s.HTTPAPI = &api
+	}
 	b.port(&s.ProfilePort, 0, "prof_port")
 }
 

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"bytes"
 	"context"
 	"embed"
 	"encoding/json"
@@ -50,9 +51,9 @@ func (h *Handler) dashboard(w http.ResponseWriter, r *http.Request) {
 	d := &h.Monitor.dashboard
 	switch name := path.Base(r.URL.Path); name {
 	case "/":
-		http.ServeFileFS(w, r, dashboardFiles, "dashboard/index.html")
+		serveAsset(w, r, "index.html")
 	case "streams":
-		http.ServeFileFS(w, r, dashboardFiles, "dashboard/streams.html")
+		serveAsset(w, r, "streams.html")
 	case "events", "connections", "streams.json":
 		if !d.monitor.source.Started() {
 			http.Error(w, "the server is starting", http.StatusServiceUnavailable)
@@ -67,8 +68,24 @@ func (h *Handler) dashboard(w http.ResponseWriter, r *http.Request) {
 			writeJSON(w, d.monitor.streamViews(r.Context(), r.URL.Query().Get("filter")))
 		}
 	default:
-		http.ServeFileFS(w, r, dashboardFiles, "dashboard/"+name)
+		serveAsset(w, r, name)
 	}
+}
+
+// serveAsset sends a file of the dashboard without indentation and comment lines.
+func serveAsset(w http.ResponseWriter, r *http.Request, name string) {
+	source, err := dashboardFiles.ReadFile("dashboard/" + name)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	var text []byte
+	for line := range bytes.Lines(source) {
+		if line = bytes.TrimLeft(line, " "); !bytes.HasPrefix(line, []byte("//")) {
+			text = append(text, line...)
+		}
+	}
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(text))
 }
 
 // overview is one update of the dashboard. Times are in Unix milliseconds.

@@ -8,8 +8,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"shoal/node"
 )
@@ -63,10 +65,53 @@ func TestDashboardFiles(t *testing.T) {
 	}
 }
 
+// TestDashboardIsSmallAndFast loads each page with all its files, and then its first figures.
+func TestDashboardIsSmallAndFast(t *testing.T) {
+	url, _ := serveDashboard(t)
+	reference := regexp.MustCompile(`"(?:dashboard|\.)(/\w+\.\w+)"`)
+	load := func(page, figures string) (size int) {
+		for paths, i := []string{page}, 0; i < len(paths); i++ {
+			r, err := http.Get(url + paths[i])
+			if err != nil || r.StatusCode != http.StatusOK {
+				t.Fatalf("%s: %v, %v", paths[i], r, err)
+			}
+			body, _ := io.ReadAll(r.Body)
+			r.Body.Close()
+			size += len(body)
+			for _, m := range reference.FindAllSubmatch(body, -1) {
+				if path := "/dashboard" + string(m[1]); !slices.Contains(paths, path) {
+					paths = append(paths, path)
+				}
+			}
+		}
+		r, err := http.Get(url + figures)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Body.Close()
+		if _, err := bufio.NewReader(r.Body).ReadString(']'); err != nil {
+			t.Fatal(err)
+		}
+		return size
+	}
+	for page, figures := range map[string]string{"/": "/dashboard/events", "/streams": "/dashboard/streams.json"} {
+		const limit = 300 * time.Millisecond
+		size, took := 0, time.Hour
+		for try := 0; try < 50 && took > limit; try++ { // the machine may be busy
+			began := time.Now()
+			size = load(page, figures)
+			took = time.Since(began)
+		}
+		if t.Logf("%s: %d bytes in %v", page, size, took); size >= 60_000 || took > limit {
+			t.Errorf("%s: want less than 60 kB within %v", page, limit)
+		}
+	}
+}
+
 // TestDashboardKeepsItsPolicy searches the assets for code that violates the content security policy or could
 // render client-chosen names as markup.
 func TestDashboardKeepsItsPolicy(t *testing.T) {
-	forbidden := regexp.MustCompile(`(?i)\sstyle=|<style|<script>|\son[a-z]+="|https?://(?:[^w]|w[^w]|ww[^w]|www\.[^w]|www\.w[^3])|innerHTML|outerHTML|insertAdjacentHTML|eval\(|document\.write|setAttribute\("style`)
+	forbidden := regexp.MustCompile(`(?i)\sstyle=|<style|<script[^>]*>[^<]|\son[a-z]+="|https?://(?:[^w]|w[^w]|ww[^w]|www\.[^w]|www\.w[^3])|innerHTML|outerHTML|insertAdjacentHTML|eval\(|document\.write|setAttribute\("style`)
 	err := fs.WalkDir(dashboardFiles, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err

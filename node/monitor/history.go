@@ -23,6 +23,8 @@ type Sample struct {
 	OutMsgs  float64 `json:"out_msgs" state:"3"`
 	InBytes  float64 `json:"in_bytes" state:"4"`
 	OutBytes float64 `json:"out_bytes" state:"5"`
+	// Connections is the number of clients at Time.
+	Connections uint64 `json:"connections" state:"6"`
 }
 
 // rate is the traffic of a connection, per second.
@@ -94,6 +96,8 @@ func (h *history) record(n *node.Node, now time.Time) {
 			OutMsgs:  per(clients.OutMsgs, h.clients.OutMsgs),
 			InBytes:  per(clients.InBytes, h.clients.InBytes),
 			OutBytes: per(clients.OutBytes, h.clients.OutBytes),
+
+			Connections: clients.Connections,
 		})
 		h.routes = make(map[uint64]rate, len(byRoute))
 		for id, t := range byRoute {

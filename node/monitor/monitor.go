@@ -48,6 +48,8 @@ func New(source Source) *Monitor {
 	source.Node().Answer(statsRequest, m.answerStats)
 	source.Node().Answer(connectionsRequest, m.answerConnections)
 	source.Node().Answer(streamsRequest, m.answerStreams)
+	source.Node().Answer(detailsRequest, m.answerDetails)
+	source.Node().Answer(earlierRequest, m.answerEarlier)
 	return m
 }
 

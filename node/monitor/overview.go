@@ -34,8 +34,10 @@ type ServerStats struct {
 	// Unreached lists the configured route addresses that have no connection.
 	Unreached []string `json:"unreached,omitempty"`
 	// Slow lists current and recently closed slow consumers.
-	Slow     []ClientStats  `json:"slow"`
-	Warnings []node.Warning `json:"warnings,omitempty"`
+	Slow      []ClientStats  `json:"slow"`
+	Warnings  []node.Warning `json:"warnings,omitempty"`
+	Draining  bool           `json:"draining,omitempty"`
+	Resources *Resources     `json:"resources,omitempty"`
 }
 
 // RouteStats describe the route from a server to one peer.
@@ -86,8 +88,9 @@ const queryTimeout = time.Second
 
 // statsQuery selects the optional parts of ServerStats.
 type statsQuery struct {
-	History  bool `json:"history"`
-	Settings bool `json:"settings"`
+	History   bool `json:"history"`
+	Settings  bool `json:"settings"`
+	Resources bool `json:"resources"`
 }
 
 // serverStats returns the statistics of this node.
@@ -105,11 +108,15 @@ func (m *Monitor) serverStats(ctx context.Context, q statsQuery) (*ServerStats, 
 		Routes:        []RouteStats{},
 		Subjects:      m.history.watchSubjects(time.Now()),
 		Alone:         n.Alone(),
+		Draining:      n.Draining(),
 		Slow:          m.slowClients(),
 		Warnings:      slices.Concat(n.Warnings(), m.storeWarnings()),
 	}
 	for _, u := range n.Unreached() {
 		f.Unreached = append(f.Unreached, u.Addr)
+	}
+	if q.Resources {
+		f.Resources = m.resources()
 	}
 	if q.Settings {
 		status, err := n.StatusOf(ctx, n.ID())
@@ -154,7 +161,7 @@ func (m *Monitor) Overview(ctx context.Context, history bool) []ClusterServer {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	list := listServers(m.source.Node())
-	q := statsQuery{History: history, Settings: len(m.source.Node().Drift()) > 0}
+	q := statsQuery{History: history, Resources: true, Settings: len(m.source.Node().Drift()) > 0}
 	var wg sync.WaitGroup
 	for i := range list {
 		s := &list[i]
@@ -172,6 +179,9 @@ func (m *Monitor) Overview(ctx context.Context, history bool) []ClusterServer {
 				return
 			}
 			s.Stats = &f
+			if f.Draining && s.State != membership.LameDuck.String() {
+				s.State = membership.Draining.String() // gossip may be late or off
+			}
 		})
 	}
 	wg.Wait()

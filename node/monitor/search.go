@@ -33,6 +33,7 @@ type FoundConnections struct {
 // ClientStats describe a client for the dashboard. Times are in Unix milliseconds.
 type ClientStats struct {
 	Server        string  `json:"server,omitempty"`
+	ServerID      string  `json:"server_id,omitempty"`
 	ID            uint64  `json:"cid"`
 	Name          string  `json:"name,omitempty"`
 	IP            string  `json:"ip,omitempty"`
@@ -104,7 +105,7 @@ func (m *Monitor) FindConnections(ctx context.Context, search ConnectionSearch) 
 				return
 			}
 			for i := range part.Connections {
-				part.Connections[i].Server = s.Name
+				part.Connections[i].Server, part.Connections[i].ServerID = s.Name, s.ID
 			}
 			found.Connections = append(found.Connections, part.Connections...)
 			found.Total += part.Total

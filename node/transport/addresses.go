@@ -109,3 +109,18 @@ const RandomPort = -1
 
 // IsProxied reports whether a proxy has reported the peer's address.
 func (c *Conn) IsProxied() bool { return c.proxied.Load() != nil }
+
+// WithRemote returns nc with another remote address, or nc itself if remote is nil.
+func WithRemote(nc net.Conn, remote net.Addr) net.Conn {
+	if remote == nil {
+		return nc
+	}
+	return remoteConn{nc, remote}
+}
+
+type remoteConn struct {
+	net.Conn
+	remote net.Addr
+}
+
+func (c remoteConn) RemoteAddr() net.Addr { return c.remote }

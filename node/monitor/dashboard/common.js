@@ -25,10 +25,10 @@ export const ago = ms => {
 // shortKey abbreviates the key of a user or an account. It returns other text unchanged.
 export const shortKey = text => /^[A-Z][A-Z2-7]{55}$/.test(text) ? text.slice(0, 8) + "…" : text;
 
-// element makes an HTML element with attributes, and with a text or a child.
+// element makes an HTML element with attributes, and with a text or children.
 export function element(name, text = "", attributes = {}) {
   const e = document.createElement(name);
-  if (text !== "") e.append(text);
+  if (text !== "") e.append(...[text].flat());
   for (const [k, v] of Object.entries(attributes)) e.setAttribute(k, v);
   return e;
 }
@@ -40,16 +40,37 @@ export function svgElement(name, attributes = {}, text = "") {
   return e;
 }
 
-// fill replaces the rows of a table. A cell is a text or an element, or [text, class].
+// link returns a link that opens a view of the panel.
+export const link = (text, ...path) => element("a", text, { href: "#" + path.map(encodeURIComponent).join("/") });
+
+// watchOverflow marks a scrolling box while its table continues to the right.
+export function watchOverflow(box) {
+  const mark = () => box.classList.toggle("more", box.scrollWidth - box.clientWidth - box.scrollLeft > 2);
+  const observer = new ResizeObserver(mark);
+  for (const e of [box, box.firstElementChild]) observer.observe(e);
+  box.addEventListener("scroll", mark);
+  box.after(element("p", "more columns →", { class: "hint", "aria-hidden": true }));
+}
+document.querySelectorAll(".scroll").forEach(watchOverflow);
+
+// A click anywhere in a row follows its link.
+addEventListener("click", e => e.target.closest("a") || !getSelection().isCollapsed || e.target.closest("tbody tr")?.querySelector("a")?.click());
+
+// fill updates the rows of a table. A cell is a text or an element, or [content, class]. Unchanged cells stay, and the
+// focus follows its link, so that an update disturbs neither a click nor the keyboard.
 export function fill(table, rows) {
-  table.tBodies[0].replaceChildren(...rows.map(cells => {
-    const row = element("tr");
-    for (const cell of cells) {
-      const [text, kind] = Array.isArray(cell) ? cell : [cell, ""];
-      row.append(element("td", text, kind ? { class: kind } : {}));
-    }
-    return row;
-  }));
+  const body = table.tBodies[0], focused = body.querySelector("a:focus")?.hash;
+  rows.forEach((cells, i) => {
+    const row = body.rows[i] ?? body.insertRow();
+    cells.forEach((cell, k) => {
+      const [content, kind] = Array.isArray(cell) ? cell : [cell, ""];
+      const old = row.cells[k] ?? row.insertCell(), td = element("td", content, kind ? { class: kind } : {});
+      if (!old.isEqualNode(td)) old.replaceWith(td);
+    });
+    while (row.cells.length > cells.length) row.deleteCell(-1);
+  });
+  while (body.rows.length > rows.length) body.deleteRow(-1);
+  if (focused && !body.querySelector("a:focus")) [...body.querySelectorAll("a")].find(a => a.hash === focused)?.focus({ preventScroll: true });
   const none = byID(table.id + "-none");
   if (none) none.hidden = rows.length > 0;
   table.parentElement.hidden = rows.length === 0 && none !== null;

@@ -1,6 +1,7 @@
 // The page of streams fetches its data once a second. Durations in the data are in nanoseconds.
 
-import { ago, byID, bytes, count, element, fill, rtt, setLive, shortKey, sum, svgElement } from "./common.js";
+import { ago, byID, bytes, count, element, fill, link, rtt, setLive, shortKey, sum, svgElement } from "./common.js";
+import { button, call, messageItem, note, say, startPanel } from "./panel.js";
 
 const maxPoints = 60; // in a trend
 const maxRows = 100;
@@ -62,7 +63,7 @@ const nodeColumns = leader => [
   ["files", "number", n => n.online ? bytes(n.storage) : ""], ["memory", "number", n => n.online ? bytes(n.memory) : ""],
 ];
 const streamColumns = clustered => [
-  ["name", "wide", s => s.stream], accountColumn, ...clustered ? replicaColumns : [],
+  ["name", "wide", s => link(s.stream, "stream", s.account, s.stream)], accountColumn, ...clustered ? replicaColumns : [],
   ["kind", "", s => `${s.storage}, ${s.retention}` + (s.source_lag ? `, ${count(s.source_lag)} to copy` : "")],
   ["messages", "number", s => count(s.messages)], ["size", "number", s => bytes(s.bytes)],
   ["of limit", "number", s => s.fill < 0 ? "" : Math.round(100 * s.fill) + " %"], ["consumers", "number", s => count(s.consumers)],
@@ -71,7 +72,7 @@ const streamColumns = clustered => [
 ];
 const consumerColumns = [
   ["name", "wide", c => c.consumer], ["state", "", c => [c.state, "state " + stateClasses[c.state]]],
-  ["stream", "", c => [c.stream, c.stream.length > 24 ? "wide" : ""]], accountColumn,
+  ["stream", "", c => [link(c.stream, "stream", c.account, c.stream), c.stream.length > 24 ? "wide" : ""]], accountColumn,
   ["lag", "number", c => c.age < 1e9 ? "" : ago(c.age / 1e6)], ["pending", "number", c => count(c.pending)],
   ["unacked", "number", c => count(c.unacked)], ["redelivered", "number", c => count(c.redelivered)],
   ["processed/s", "number", c => rate(c.rate)], ["backlog trend", "", c => trend(c, Math.max(10, 5 * c.rate))], ["details", "", explain],
@@ -149,6 +150,33 @@ async function update() {
   if (views) show(views);
 }
 
+// stream is the panel's view of a stream.
+function stream(p, account, name) {
+  p.title("Stream " + name + (account === "$G" ? "" : " in " + account));
+  if (!p.allowed()) return;
+  const show = p.facts(), columns = consumerColumns.filter(([title]) => ["name", "state", "lag", "pending", "unacked", "details"].includes(title));
+  const showConsumers = p.table("Consumers", "readers", columns.map(([title]) => title), "None.");
+  const summary = note(""), list = element("ol", "", { id: "messages" });
+  const load = () => call("messages", { account, stream: name }, p.signal).then(({ messages, subjects }) => {
+    list.replaceChildren(...messages.map(messageItem));
+    say(summary, (messages.length ? "Newest first." : "The stream is empty.") + (subjects ? " It stores " + subjects.join(", ") : ""));
+  }, e => say(summary, e));
+  [element("h3", "Last messages"), element("div", [button("Refresh", load), summary], { class: "buttons" }), list].forEach(p.add);
+  load();
+  p.repeat(async () => {
+    const url = new URL("streams.json?" + new URLSearchParams({ filter: `${account} ${name} ` }), import.meta.url);
+    const views = await (await fetch(url, { signal: p.signal })).json();
+    const own = key => views.flatMap(v => v[key] ?? []).filter(row => row.account === account && row.stream === name);
+    const [s] = own("streams");
+    show(!s ? { state: "no server reports it" } : {
+      messages: count(s.messages), size: bytes(s.bytes), "stored/s": count(s.rate), kind: `${s.storage}, ${s.retention}`,
+      leader: s.cluster?.leader, replicas: s.cluster && replicaState(s)[0],
+    });
+    showConsumers(own("consumers").map(c => columns.map(([, , cell]) => cell(c))));
+  });
+}
+
+startPanel({ stream });
 byID("search").addEventListener("input", update);
 byID("search").addEventListener("submit", e => e.preventDefault());
 setInterval(() => pendingFetch || document.hidden || update(), 1000);
