@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"shoal/command/admin"
+	"shoal/command/rollout"
 	"shoal/command/systemd"
 	"shoal/command/upgrade"
 	"shoal/node"
@@ -31,6 +32,7 @@ type daemon struct {
 	notifier      *systemd.Notifier
 	balancer      *balance.Balancer
 	stopBalancer  func()
+	rollout       *rollout.Service
 	leaving       sync.WaitGroup // the lame duck goroutine
 	logFails      bool           // result of the last checkLog
 	system        *system.Service

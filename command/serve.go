@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"shoal/command/console"
+	"shoal/command/rollout"
 	"shoal/command/systemd"
 	"shoal/command/upgrade"
 	"shoal/node"
@@ -226,6 +227,9 @@ func (d *daemon) build(s *settings, from *upgrade.Predecessor) error {
 		return err
 	}, log.Logger)
 
+	d.rollout = rollout.Serve(n, d, log.Logger)
+	d.system.Handle(rollout.SystemRequest, d.rollout.HandleSystem)
+	d.balancer.Hold = d.rollout.Reserved // a rollout takes clients that leave for a failure
 	return nil
 }
 
@@ -267,6 +271,7 @@ func (d *daemon) open(ctx context.Context, stop context.CancelFunc) (stopped boo
 // run serves until the server has stopped or another process has taken over.
 func (d *daemon) run(ctx context.Context, stop context.CancelFunc, from *upgrade.Predecessor) (err error) {
 	n, log := d.node, d.log
+	defer d.rollout.Close()
 	defer func() {
 		if !d.isReplaced() {
 			d.stopSampling()

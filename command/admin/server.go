@@ -126,6 +126,7 @@ func (s *Server) handler() http.Handler {
 	})
 	serve("POST /upgrade", s.upgrade)
 	mux.HandleFunc("POST /--take_over", s.takeOver)
+	serve("/upgrade/--all", s.upgradeAll)
 	serve("POST /join", s.join)
 	serve("POST /leave", s.leave)
 	serve("POST /drain", s.drain)

@@ -29,7 +29,7 @@ func timeoutOf(path string) time.Duration {
 
 // upgradeCommand is `shoal upgrade`.
 func upgradeCommand(std console.Streams) *cli.Command {
-	a := newClient(std)
+	a, all := newClient(std), newUpgradeAll(std)
 	var req upgrade.Request
 	return &cli.Command{
 		Name:      "upgrade",
@@ -39,13 +39,13 @@ func upgradeCommand(std console.Streams) *cli.Command {
 			"FILE, the server starts whatever is now at the path of its own program. If the new program fails before it has " +
 			"taken over, the server runs as before, and the exit status is 1.\n" +
 			"The old process stays to relay connections with TLS, WebSocket or compression, at most for the server's --relay_time.",
-		Flags: a.flags(
+		Flags: append(a.flags(
 			&cli.BoolFlag{Name: "check", Usage: "only test the new program and the settings", Destination: &req.Check},
 			&cli.BoolFlag{Name: "if-needed", Usage: "only reload, if the program is unchanged and a reload can apply the settings",
 				Destination: &req.IfNeeded},
 			&cli.BoolFlag{Name: "no-relay", Usage: "close relayed connections one by one, so that the old program stops handling TLS",
 				Destination: &req.NoRelay},
-		),
+		), all.flags()...),
 		Action: func(c *cli.Context) (err error) {
 			if c.Args().Present() {
 				if err := cmdline.ExactArgs(c, 1); err != nil {
@@ -57,6 +57,12 @@ func upgradeCommand(std console.Streams) *cli.Command {
 				if req.File, err = filepath.Abs(c.Args().First()); err != nil {
 					return err
 				}
+			}
+			if err := all.check(c); err != nil {
+				return err
+			}
+			if all.enabled {
+				return all.run(c, a, req)
 			}
 			return a.upgrade(c.Context, req)
 		},

@@ -3,7 +3,9 @@ package rollout
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +18,8 @@ import (
 const (
 	// requestName is the name of the mesh request that carries a Call.
 	requestName = "upgrade"
+	// SystemRequest is the last token of the subject on which a system user sends a Call.
+	SystemRequest = "UPGRADE"
 	// forwardTimeout limits the wait for a peer. A request is lost if the old process has read it just before the pause.
 	forwardTimeout = 3 * time.Second
 )
@@ -40,6 +44,18 @@ func Forward(ctx context.Context, n *node.Node, c Call) (Reply, error) {
 	}
 	wg.Wait()
 	return Reply{servers}, nil
+}
+
+// HandleSystem is [Forward] for the payload of a [SystemRequest].
+func (s *Service) HandleSystem(ctx context.Context, payload []byte) (any, error) {
+	var c Call
+	if err := json.Unmarshal(payload, &c); err != nil {
+		return nil, fmt.Errorf("invalid request: %w", err)
+	}
+	if c.IsOrder() {
+		s.log.Info("shoal upgrade --all, by a system user", "step", fmt.Sprintf("%.20s", c.Verb))
+	}
+	return Forward(ctx, s.node, c)
 }
 
 // members lists the servers of the cluster in the order of a Reply.

@@ -11,7 +11,7 @@ import (
 
 // plan tests the new programs and finds the new version. It returns the servers in the order of their upgrades.
 func (r *rollout) plan(ctx context.Context) ([]server, error) {
-	cluster, err := r.repeat(ctx, r.status, r.timing.respond, allRespond)
+	cluster, err := r.repeat(ctx, r.status, respondTimeout, allRespond)
 	if err != nil {
 		return nil, err
 	}

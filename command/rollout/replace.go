@@ -35,7 +35,7 @@ func (r *rollout) replace(ctx context.Context, s *server, obstacle string) error
 
 // awaitReplacement waits until the process of s is gone, and a process with the new version has come instead.
 func (r *rollout) awaitReplacement(ctx context.Context, s *server, before Reply) (Reply, error) {
-	_, err := r.repeat(ctx, r.status, r.timing.replace, func(cluster Reply) error {
+	_, err := r.repeat(ctx, r.status, replaceTimeout, func(cluster Reply) error {
 		switch now := cluster.find(s.ID); {
 		case now == nil:
 		case now.err() != nil:
@@ -51,7 +51,7 @@ func (r *rollout) awaitReplacement(ctx context.Context, s *server, before Reply)
 		return Reply{}, err
 	}
 	r.print(s, "has no clients left; replace it with version %s now", r.version)
-	return r.repeat(ctx, r.status, r.timing.replace, func(cluster Reply) error {
+	return r.repeat(ctx, r.status, replaceTimeout, func(cluster Reply) error {
 		for _, now := range cluster.Servers {
 			joined := before.find(now.ID) == nil && cluster.find(s.ID) == nil
 			tookOver := now.ID == s.ID && now.Process.Digest != s.Process.Digest
@@ -59,6 +59,6 @@ func (r *rollout) awaitReplacement(ctx context.Context, s *server, before Reply)
 				return nil
 			}
 		}
-		return fmt.Errorf("no server with version %s has replaced it within %v", r.version, r.timing.replace)
+		return fmt.Errorf("no server with version %s has replaced it within %v", r.version, replaceTimeout)
 	})
 }

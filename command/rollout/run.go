@@ -33,15 +33,8 @@ type rollout struct {
 // Run upgrades all servers and prints a line for each. It first tests the new program on every server, and stops at
 // the first failure. Servers that are up to date are skipped, so it can be repeated.
 func Run(ctx context.Context, entry Entry, o Options, out io.Writer) error {
-	return newRollout(entry, o, out).run(ctx)
-}
-
-func newRollout(entry Entry, o Options, out io.Writer) *rollout {
 	status := Call{Verb: verbStatus, Rollout: rand.Text(), Request: upgrade.Request{File: o.File, NoRelay: o.NoRelay}}
-	return &rollout{Options: o, out: out, session: session{entry, status, defaultTiming()}}
-}
-
-func (r *rollout) run(ctx context.Context) error {
+	r := &rollout{Options: o, out: out, session: session{entry, status}}
 	if _, err := r.entry(ctx, r.status); err != nil {
 		return err // wrong flags or credentials, which are not worth a retry
 	}
@@ -115,14 +108,14 @@ func (r *rollout) upgradeInPlace(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	r.print(before, "upgraded from %s to %s with %s and %s, paused for %s", result.From, result.To,
-		console.Plural(result.Clients, "client"), console.Plural(result.Routes, "route"), result.Pause.Round(100*time.Microsecond))
+	r.print(before, "upgraded from %s to %s with %s and %s, in a pause of %.1f ms", result.From, result.To,
+		console.Plural(result.Clients, "client"), console.Plural(result.Routes, "route"), result.Pause.Seconds()*1000)
 	clients := min(before.Clients, result.Clients)
 	if r.NoRelay {
 		clients -= result.Relayed
 	}
 	end := time.Now().Add(r.Pause)
-	_, err = r.watch(ctx, id, r.Pause+r.timing.respond, func(now *server) error {
+	_, err = r.watch(ctx, id, r.Pause+respondTimeout, func(now *server) error {
 		switch {
 		case now.SlowConsumers > before.SlowConsumers:
 			return finalError{fmt.Errorf("it has cut off %s since the upgrade", console.Plural(int(now.SlowConsumers-before.SlowConsumers), "slow consumer"))}
@@ -156,10 +149,10 @@ func (r *rollout) awaitHealth(ctx context.Context) (Reply, error) {
 		}
 		return nil
 	}
-	cluster, err := r.repeat(ctx, r.status, r.timing.respond/3, check)
+	cluster, err := r.repeat(ctx, r.status, respondTimeout/3, check)
 	if err == nil || ctx.Err() != nil {
 		return cluster, err
 	}
 	fmt.Fprintf(r.out, "Waiting: %v\n", err)
-	return r.repeat(ctx, r.status, r.timing.finish, check)
+	return r.repeat(ctx, r.status, finishTimeout, check)
 }

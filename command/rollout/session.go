@@ -10,23 +10,20 @@ import (
 	"shoal/node"
 )
 
-// timing holds the limits of a rollout. Tests shorten them.
-type timing struct {
-	poll    time.Duration // between two calls
-	respond time.Duration // for a server to respond, or to have its clients and routes
-	finish  time.Duration // for an upgrade to end, or for streams to catch up
-	replace time.Duration // for a drain, and again for the replacement
-}
-
-func defaultTiming() timing {
-	return timing{poll: 200 * time.Millisecond, respond: 15 * time.Second, finish: 2 * time.Minute, replace: 30 * time.Minute}
-}
+const (
+	pollInterval = 200 * time.Millisecond
+	// respondTimeout limits the wait for a server to respond, or to have its clients and routes.
+	respondTimeout = 15 * time.Second
+	// finishTimeout limits the wait for an upgrade to end, or for streams to catch up.
+	finishTimeout = 2 * time.Minute
+	// replaceTimeout limits the wait for a drain, and then for the replacement.
+	replaceTimeout = 30 * time.Minute
+)
 
 // session sends the calls of one rollout. It repeats those that get lost while a process is replaced.
 type session struct {
 	entry  Entry
 	status Call // the call that polls
-	timing timing
 }
 
 // Server upgrades the server with that ID to its own file, and waits for the result. It may be this server.
@@ -34,7 +31,6 @@ func Server(ctx context.Context, n *node.Node, id string) (upgrade.Result, error
 	s := session{
 		entry:  func(ctx context.Context, c Call) (Reply, error) { return Forward(ctx, n, c) },
 		status: Call{Verb: verbStatus, Server: id},
-		timing: defaultTiming(),
 	}
 	reply, err := s.entry(ctx, s.status)
 	if err != nil {
@@ -80,7 +76,7 @@ func (s *session) repeat(ctx context.Context, c Call, timeout time.Duration, che
 		select {
 		case <-ctx.Done():
 			return reply, errInterrupted
-		case <-time.After(s.timing.poll):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -94,7 +90,7 @@ func (s *session) watch(ctx context.Context, id string, timeout time.Duration, c
 			seen = time.Now()
 			return check(r.find(id))
 		}
-		if time.Since(seen) > s.timing.respond {
+		if time.Since(seen) > respondTimeout {
 			return finalError{err}
 		}
 		return err
@@ -106,7 +102,7 @@ func (s *session) watch(ctx context.Context, id string, timeout time.Duration, c
 func (s *session) order(ctx context.Context, to *server, verb string, check bool) error {
 	c := s.status
 	c.Verb, c.Server, c.Attempts, c.Request.Check = verb, to.ID, to.Process.Attempts, check
-	_, err := s.repeat(ctx, c, s.timing.respond, func(r Reply) error {
+	_, err := s.repeat(ctx, c, respondTimeout, func(r Reply) error {
 		got := r.find(to.ID)
 		if got != nil && got.Refusal != "" {
 			return finalError{got.err()}
@@ -121,7 +117,7 @@ func (s *session) upgrade(ctx context.Context, before *server, check bool) (upgr
 	if err := s.order(ctx, before, verbStart, check); err != nil {
 		return upgrade.Result{}, err
 	}
-	after, err := s.watch(ctx, before.ID, s.timing.finish, func(now *server) error {
+	after, err := s.watch(ctx, before.ID, finishTimeout, func(now *server) error {
 		if now.Process.Upgrading || now.Process.Attempts == before.Process.Attempts {
 			return errors.New("the upgrade has not ended, see the server's log")
 		}

@@ -18,6 +18,9 @@ const roundInterval = time.Second
 
 // Balancer moves the excess clients of one node. It is safe for concurrent use.
 type Balancer struct {
+	// Hold, if set before the node starts, stops all moves in the cluster while it reports true.
+	Hold func() bool
+
 	node    *node.Node
 	log     *slog.Logger
 	enabled func() bool

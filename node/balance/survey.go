@@ -98,6 +98,7 @@ func (b *Balancer) answerStatus(_ context.Context, _ string, body json.RawMessag
 	}
 	n := b.node
 	s := status{Clients: n.Clients().Stats().Connections, HashSlots: auth.HashSlots(), Excluded: b.exclusion(), Claimed: n.Claimed()}
+	s.Claimed = s.Claimed || b.Hold != nil && b.Hold()
 	if n.Accepting() {
 		s.Free = max(0, n.MaxClients()-n.MaxClients()/10-s.Clients) // new clients need room too
 	}

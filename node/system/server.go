@@ -56,6 +56,13 @@ func direct(e endpoint) endpoint {
 	return e
 }
 
+// Handle adds the request $SYS.REQ.SERVER.<id>.<name>, which may take seconds. Call it before the node starts.
+func (s *Service) Handle(name string, handle func(ctx context.Context, payload []byte) (any, error)) {
+	s.extra[name] = endpoint{direct: true, slow: true, handle: func(ctx context.Context, _ *Service, r *request) (any, error) {
+		return handle(ctx, r.Payload)
+	}}
+}
+
 // handleServer handles a request addressed to this server or to all servers.
 func (s *Service) handleServer(m *node.SystemMessage) {
 	rest := strings.TrimPrefix(m.Subject, "$SYS.REQ.SERVER.")
@@ -70,6 +77,9 @@ func (s *Service) handleServer(m *node.SystemMessage) {
 		return
 	}
 	e, ok := serverEndpoints[name]
+	if !ok {
+		e, ok = s.extra[name]
+	}
 	if !ok || e.direct && to != s.node.ID() {
 		e = endpoint{handle: notFound}
 	}

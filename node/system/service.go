@@ -19,6 +19,7 @@ type Service struct {
 	monitor *monitor.Monitor
 	reload  func(context.Context) error
 	log     *slog.Logger
+	extra   map[string]endpoint // added by Handle
 
 	seq        atomic.Uint64 // sequence number of the last message
 	traceBytes atomic.Int64  // size of the queued traces
@@ -30,7 +31,7 @@ type Service struct {
 // New attaches a service to a node that has not started yet. The service calls reload to reload the
 // configuration. If reload is nil, it refuses RELOAD requests.
 func New(n *node.Node, m *monitor.Monitor, reload func(context.Context) error, log *slog.Logger) *Service {
-	s := &Service{node: n, monitor: m, reload: reload, log: log}
+	s := &Service{node: n, monitor: m, reload: reload, log: log, extra: make(map[string]endpoint)}
 	s.events.init(s)
 	s.pending.waiting = make(map[string]chan []byte)
 	s.client = n.Attach(s)
