@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,6 +14,8 @@ import (
 type Kind struct {
 	// Name identifies the program in reports.
 	Name string
+	// path is the binary that At has set.
+	path string
 	// binaryEnv is the environment variable that can give the path of a prebuilt binary.
 	binaryEnv string
 	// buildDir is the directory of the module to build, relative to compat's go.mod.
@@ -71,12 +74,18 @@ func UseBuildDir(dir string) { buildDir = dir }
 // BuildDir returns the directory that UseBuildDir has set.
 func BuildDir() string { return buildDir }
 
+// At returns the same kind of server with another binary.
+func (k Kind) At(path string) Kind {
+	k.path = path
+	return k
+}
+
 // Binary returns the path of the program. The first call in a process builds it, unless the environment names
 // a prebuilt binary.
 func (k Kind) Binary() (string, error) {
 	buildMutex.Lock()
 	defer buildMutex.Unlock()
-	if path := binaries[k.Name]; path != "" {
+	if path := cmp.Or(k.path, binaries[k.Name]); path != "" {
 		return path, nil
 	}
 	path := os.Getenv(k.binaryEnv)
