@@ -24,10 +24,10 @@ fail() {
 started_at() {
 	if [[ -d /proc/self ]]; then
 		local stat fields
-		stat=$(cat "/proc/$1/stat" 2>/dev/null) || return
+		stat=$(cat "/proc/$1/stat" 2>/dev/null) || return 1
 		# The name in parentheses may contain spaces, so count the fields after it.
 		read -r -a fields <<<"${stat##*)}"
-		[[ ${fields[0]} != Z ]] || return
+		[[ ${fields[0]} != Z ]] || return 1
 		echo "${fields[19]}"
 	else
 		ps -o lstart= -p "$1"
@@ -36,16 +36,22 @@ started_at() {
 
 # process_of DIR: prints the PID of a node if it is running.
 process_of() {
-	local pid start
-	{ read -r pid && read -r start; } <"$1/process" 2>/dev/null || return
-	[[ -n $start && $(started_at "$pid") == "$start" ]] || return
+	local pid start successor
+	{ read -r pid && read -r start; } <"$1/process" 2>/dev/null || return 1
+	# After an upgrade in place, the pid file names the new process.
+	read -r successor 2>/dev/null <"$1/pid" || true
+	if [[ ${successor:-$pid} != "$pid" && $(ps -ww -o args= -p "$successor") == *"-c $1/conf "* ]]; then
+		pid=$successor start=$(started_at "$successor")
+		printf '%s\n%s\n' "$pid" "$start" >"$1/process"
+	fi
+	[[ -n $start && $(started_at "$pid") == "$start" ]] || return 1
 	echo "$pid"
 }
 
 # is_frozen DIR: reports whether the process of a node is stopped.
 is_frozen() {
 	local pid
-	pid=$(process_of "$1") || return
+	pid=$(process_of "$1") || return 1
 	[[ $(ps -o state= -p "$pid") == T* ]]
 }
 
@@ -113,6 +119,9 @@ configure() {
 	(umask 077; printf 'cluster {\n  listen: "%s"\n  %s\n}\n' "$2" "$authorization" >"$1/conf")
 }
 
+# are_nats_servers: reports whether the nodes run nats-server, as they do for scripts/rolling-upgrade --nats.
+are_nats_servers() { [[ -f $state/nats-server ]]; }
+
 is_ready() { [[ -n $(url_of "$1" nats) ]]; }
 
 is_ready_or_gone() { is_ready "$1" || has_exited "$1"; }
@@ -135,14 +144,19 @@ start() {
 	elif [[ -n $routes ]]; then
 		flags=(--routes "$routes")
 	fi
-	if [[ -d $dir/store ]]; then flags+=(--store_dir "$dir/store"); fi
+	if [[ -d $dir/store ]]; then flags+=(--jetstream --store_dir "$dir/store"); fi
 	if [[ -f $state/flags ]]; then while IFS= read -r flag; do extra+=("$flag"); done <"$state/flags"; fi
-	rm -f "$dir"/*.ports # a killed node leaves a stale ports file
+	rm -f "$dir"/*.ports "$dir/pid" # a killed node leaves stale files
 	configure "$dir" "$(address_of "$dir" cluster):$cluster"
-	# Local clients reconnect quickly, so lame duck mode can be short.
+	# Local clients reconnect quickly, so lame duck mode can be short. nats-server allows no less than 30 s.
+	if are_nats_servers; then
+		flags+=(--cluster_name rolling)
+		printf 'lame_duck_duration: "30s"\nlame_duck_grace_period: "1s"\n' >>"$dir/conf"
+	else
+		flags+=(--lame_duck_duration 5s --lame_duck_grace_period 1s)
+	fi
 	nohup ${inside[@]+"${inside[@]}"} "$binary" -c "$dir/conf" -a "$(address_of "$dir" clients)" -p "$client" -m "$monitoring" \
-		-n "${dir##*/}" --ports_file_dir "$dir" -l "$dir/log" \
-		--lame_duck_duration 5s --lame_duck_grace_period 1s \
+		-n "${dir##*/}" --ports_file_dir "$dir" -P "$dir/pid" -l "$dir/log" \
 		${flags[@]+"${flags[@]}"} ${extra[@]+"${extra[@]}"} </dev/null >"$dir/output" 2>&1 &
 	pid=$!
 	disown "$pid"
@@ -190,7 +204,7 @@ stop_all() {
 page() {
 	local port line
 	port=$(port_of "$1" monitoring)
-	[[ -n $port ]] && ! is_frozen "$1" || return
+	[[ -n $port ]] && ! is_frozen "$1" || return 1
 	{
 		printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&9
 		while read -r line && [[ $line != $'\r' ]]; do :; done <&9
@@ -198,8 +212,14 @@ page() {
 	} 9<>"/dev/tcp/$(address_of "$1" clients)/$port"
 } 2>/dev/null
 
-# routes_of DIR: prints the number of a node's synchronized routes.
-routes_of() { page "$1" /routez | grep -c '"synchronized": true' || true; }
+# routes_of DIR: prints the number of a node's synchronized routes, or of a nats-server's peers.
+routes_of() {
+	if are_nats_servers; then
+		page "$1" /routez | sort -u | grep -c '"remote_id"' || true
+	else
+		page "$1" /routez | grep -c '"synchronized": true' || true
+	fi
+}
 
 # is_mesh: reports whether the running nodes form a full mesh.
 is_mesh() {

@@ -2,6 +2,7 @@
 // cluster.
 //
 //	rollingload --servers URL,URL,... [--rate N] [--requests N] [--readers N] [--stream_rate N] [--max_pause TIME]
+//		[--in_place] [--summary FILE]
 //
 // It runs nats.go subscribers, responders, a publisher and a requester on every node, and prints
 // "ready" when traffic flows. Each line of standard input then starts a step with that title. At the

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +22,9 @@ type options struct {
 
 	streamRate int           // total publishes to streams per second; 0 means no streams
 	maxPause   time.Duration // the longest time without a successful one that is not an error
+
+	inPlace     bool // a disconnect is an error
+	summaryFile string
 }
 
 const (
@@ -74,7 +75,7 @@ func (l *load) connect(node int, name string) (*client, error) {
 		c := &client{}
 		var err error
 		c.Conn, err = nats.Connect(strings.Join(l.servers, ","),
-			nats.Name(fmt.Sprintf("%s-%d", name, node+1)),
+			nats.Name(fmt.Sprintf("%s-%d no-balance", name, node+1)), // only the upgrade may move it
 			nats.MaxReconnects(-1),
 			nats.ReconnectWait(100*time.Millisecond),
 			nats.DisconnectErrHandler(func(*nats.Conn, error) { c.reconnects.closed(time.Now()) }),
@@ -278,17 +279,4 @@ func (l *load) close() {
 	for _, c := range l.clients() {
 		c.Close()
 	}
-}
-
-// writeClientCounts prints the number of clients on each node.
-func (l *load) writeClientCounts(w io.Writer) {
-	counts := map[string]int{}
-	for _, c := range l.clients() {
-		counts[c.ConnectedServerName()]++
-	}
-	var list []string
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		list = append(list, fmt.Sprintf("%s has %d", name, counts[name]))
-	}
-	fmt.Fprintf(w, "Clients: %s.\n", strings.Join(list, ", "))
 }

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,6 +19,8 @@ func main() {
 	flag.IntVar(&o.readers, "readers", 3, "subscribers and responders on each node")
 	flag.IntVar(&o.streamRate, "stream_rate", 0, "publishes per second to streams with three replicas")
 	flag.DurationVar(&o.maxPause, "max_pause", time.Second, "longest time without a successful publish to a stream")
+	flag.BoolVar(&o.inPlace, "in_place", false, "fail if a client is disconnected")
+	flag.StringVar(&o.summaryFile, "summary", "", "file for the totals of all steps")
 	flag.Parse()
 	o.servers = strings.Split(*servers, ",")
 	if err := run(o); err != nil {
@@ -49,9 +52,17 @@ func run(o options) error {
 	r := l.report()
 	r.write(os.Stdout)
 	err := r.verdict()
+	var streams streamReport
 	if o.streamRate > 0 {
-		err = errors.Join(err, l.finishStreams(os.Stdout, end))
+		var failed error
+		streams, failed = l.finishStreams(os.Stdout, end)
+		err = errors.Join(err, failed)
 	}
-	l.writeClientCounts(os.Stdout)
+	if o.inPlace && slices.ContainsFunc(l.clients(), func(c *client) bool { return len(c.reconnects.all()) > 0 }) {
+		err = errors.Join(err, errors.New("a client was disconnected"))
+	}
+	if o.summaryFile != "" {
+		err = errors.Join(err, os.WriteFile(o.summaryFile, []byte(l.summary(r, streams)), 0o644))
+	}
 	return err
 }

@@ -94,7 +94,10 @@ func TestReport(t *testing.T) {
 
 	var table strings.Builder
 	r.write(&table)
+	table.WriteString(l.summary(r, streamReport{{errors: 1}, {errors: 2}}))
 	for _, row := range []string{
+		"disconnects of 6 clients 3 messages lost 52 messages doubled 1 longest gap 10 ms requests failed 3",
+		"streams: publishes failed 3",
 		"one 3 stayed 1,190 10 0 10 0 10 ms",
 		"two 1 moved 460 40 40 0 0 10 ms",
 		"2 stayed 998 2 0 0 1 10 ms",

@@ -142,21 +142,21 @@ func readStream(ctx context.Context, stream jetstream.Stream, stored map[int][]u
 }
 
 // finishStreams writes the report for a load that ended at end. It deletes the streams unless they are evidence.
-func (l *load) finishStreams(w io.Writer, end time.Time) error {
+func (l *load) finishStreams(w io.Writer, end time.Time) (streamReport, error) {
 	s := &l.streams
 	stored, err := s.read()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r := reportStreams(&l.steps, s.publishes, stored, end)
 	r.write(w)
 	if err := r.verdict(l.maxPause); err != nil {
-		return err
+		return r, err
 	}
 	for _, stream := range s.streams {
 		if err := s.clients[0].DeleteStream(context.Background(), stream.CachedInfo().Config.Name); err != nil {
-			return fmt.Errorf("delete a stream: %w", err)
+			return r, fmt.Errorf("delete a stream: %w", err)
 		}
 	}
-	return nil
+	return r, nil
 }
