@@ -28,7 +28,7 @@ func TestMigrateCheck(t *testing.T) {
 		ports[i], err = broker.FreePort()
 		must(t, err)
 	}
-	const accounts = "accounts { $SYS { users: [{user: sys, password: s3cret}] }, A { jetstream: on, users: [{user: a, password: s3cret}] } }\n"
+	const accounts = "system_account: SYS, accounts { SYS { users: [{user: sys, password: s3cret}] }, A { jetstream: on, users: [{user: a, password: s3cret}] } }\n"
 	login := nats.UserInfo("a", "s3cret")
 
 	hub := start(accounts+`server_name: hub, jetstream { store_dir: %q }, leafnodes { listen: "127.0.0.1:%s" }, mqtt { listen: "127.0.0.1:%s" }`,
