@@ -118,7 +118,9 @@ func (t *trial) reportErrors(err error) {
 			t.report.add(unchecked, text).advice = "A file that is missing here may define it."
 			continue
 		}
-		t.report.add(fails, text)
+		if f := t.report.add(fails, text); strings.HasSuffix(text, "64MB, not a string") && strings.HasSuffix(t.main, chartConfig) {
+			f.advice = "In the values, write it like << 64MB >>."
+		}
 	}
 }
 
