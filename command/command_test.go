@@ -42,6 +42,9 @@ func TestMain(m *testing.M) {
 		// Use a unique name, because `shoal --signal` finds servers by executable name.
 		binary = filepath.Join(dir, fmt.Sprintf("shoal-test-%d", os.Getpid()))
 		build := exec.Command("go", "build", "-ldflags=-w", "-o", binary, "..")
+		if built := os.Getenv("SHOAL_BIN"); built != "" { // set by scripts/test
+			build = exec.Command("cp", built, binary)
+		}
 		build.Stderr = os.Stderr
 		if err := build.Run(); err != nil {
 			fmt.Fprintln(os.Stderr, "building shoal:", err)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"shoal/node"
+	"shoal/scripts/testsize"
 )
 
 func TestAvailableMemory(t *testing.T) {
@@ -101,7 +102,8 @@ func memoryCgroup(t *testing.T, limit int) string {
 // TestLittleMemory limits a server to 512 MiB and sends different large messages to clients that never read.
 // The server must survive and keep serving a client that reads.
 func TestLittleMemory(t *testing.T) {
-	for _, tt := range []struct{ publishers, sleepers int }{{1, 14}, {10, 40}} {
+	sizes := []struct{ publishers, sleepers int }{{10, 40}, {1, 14}}
+	for _, tt := range testsize.Pick(sizes[:1], sizes) {
 		t.Run(fmt.Sprintf("%d to %d", tt.publishers, tt.sleepers), func(t *testing.T) { testLittleMemory(t, tt.publishers, tt.sleepers) })
 	}
 }

@@ -1,9 +1,11 @@
 package compat
 
 import (
+	"slices"
 	"testing"
 
 	"shoal/compat/internal/mesh"
+	"shoal/scripts/testsize"
 )
 
 // TestMeshConfigs runs meshes with non-default route options: connection pools, compression and pinned
@@ -34,9 +36,16 @@ func TestMeshConfigs(t *testing.T) {
 		"pings of routes":   {[]string{"nns", "ssn"}, "", `cluster { ping_interval: "1s", ping_max: 2, write_deadline: "3s" }`, nil},
 		"no system account": {[]string{"ssn"}, "no_system_account: true", "", nil},
 	} {
+		// These only vary a number or a level, or combine other rows.
+		if !testsize.Long() && slices.Contains([]string{"a pool of seven", "compressed well", "compressed by RTT", "everything"}, name) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			forKinds(t, test.kinds, func(t *testing.T, kinds string) {
+				if !testsize.Long() && kinds == "ssn" && test.kinds[0] == "nns" {
+					t.Skip("the long run tries a second mixed mesh")
+				}
 				m := startMesh(t, mesh.Options{
 					Kinds: kinds, Topology: mesh.Chain, Config: test.config + "\n", SharedConfig: test.shared, ShoalFlags: test.flags,
 				})
@@ -67,7 +76,7 @@ func TestMeshConfigs(t *testing.T) {
 func TestMeshUnequalPools(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ config, size string }{{"", "5"}, {"cluster { pool_size: 5 }\n", "2"}} {
-		forKinds(t, []string{"nns", "ssn", "nsn"}, func(t *testing.T, kinds string) {
+		forKinds(t, firstOf(1, []string{"nns", "ssn", "nsn"}), func(t *testing.T, kinds string) {
 			m := startMesh(t, mesh.Options{
 				Kinds: kinds, Topology: mesh.Chain, Config: test.config, ShoalFlags: []string{"--pool_size", test.size},
 			})

@@ -14,8 +14,8 @@ import (
 // expires.
 func TestMeshFrozen(t *testing.T) {
 	t.Parallel()
-	for _, kinds := range []string{"sss", "ssn", "nns", "nsn"} {
-		if *onlyKinds != "" && *onlyKinds != kinds {
+	for _, kinds := range firstOf(3, []string{"sss", "ssn", "nns", "nsn"}) {
+		if !wantKinds(kinds) {
 			continue
 		}
 		t.Run(kinds, func(t *testing.T) {

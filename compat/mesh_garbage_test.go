@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"shoal/compat/internal/mesh"
+	"shoal/scripts/testsize"
 )
 
 // TestMeshGarbage sends corrupted lines to the cluster port of a busy node, half of them after a valid
@@ -23,7 +24,7 @@ func TestMeshGarbage(t *testing.T) {
 	t.Parallel()
 	forKinds(t, []string{"ss", "sn"}, func(t *testing.T, kinds string) {
 		lines := 100_000
-		if testing.Short() || raceDetector {
+		if !testsize.Long() || raceDetector {
 			lines = 10_000
 		}
 		base := *seed

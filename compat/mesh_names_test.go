@@ -78,7 +78,7 @@ func TestMeshUnnamed(t *testing.T) {
 		kinds    string
 		topology mesh.Topology
 	}{{"sss", mesh.Full}, {"nsn", mesh.Seed}, {"sns", mesh.Chain}, {"nnn", mesh.Full}, {"ssnn", mesh.Full}} {
-		if *onlyKinds != "" && *onlyKinds != test.kinds {
+		if !wantKinds(test.kinds) {
 			continue
 		}
 		t.Run(test.kinds, func(t *testing.T) {

@@ -21,7 +21,7 @@ const replyTimeout = time.Second
 // TestMesh runs meshProgram on many kinds of mesh, before and after one node is killed and restarted.
 func TestMesh(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct {
+	for _, test := range firstOf(6, []struct {
 		kinds    string
 		topology mesh.Topology
 		victim   int
@@ -36,8 +36,8 @@ func TestMesh(t *testing.T) {
 		{"nssn", mesh.Full, 3},
 		{"ssss", mesh.Seed, 3},
 		{"nsns", mesh.Seed, 2},
-	} {
-		if *onlyKinds != "" && *onlyKinds != test.kinds {
+	}) {
+		if !wantKinds(test.kinds) {
 			continue
 		}
 		t.Run(test.kinds, func(t *testing.T) {
@@ -61,13 +61,13 @@ func TestMesh(t *testing.T) {
 // has a configured route to the new node.
 func TestMeshJoinsThroughOtherKind(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct {
+	for _, test := range firstOf(2, []struct {
 		kinds string
 		seed  int // index of the last node's seed
 	}{
 		{"nnsn", 2}, {"ssns", 2}, {"ssn", 0}, {"nns", 0}, {"nsnsn", 1},
-	} {
-		if *onlyKinds != "" && *onlyKinds != test.kinds {
+	}) {
+		if !wantKinds(test.kinds) {
 			continue
 		}
 		t.Run(fmt.Sprintf("%s by %d", test.kinds, test.seed), func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"shoal/compat/internal/mesh"
+	"shoal/scripts/testsize"
 )
 
 // TestMeshQueueRun sends 100,000 messages to a queue group with members on all nodes.
@@ -16,7 +17,7 @@ func TestMeshQueueRun(t *testing.T) {
 	t.Parallel()
 	forKinds(t, []string{"nsns", "snnn", "ssss"}, func(t *testing.T, kinds string) {
 		messages := 100_000
-		if testing.Short() || raceDetector {
+		if !testsize.Long() || raceDetector {
 			messages = 20_000
 		}
 		m := startMesh(t, mesh.Options{Kinds: kinds})
@@ -66,7 +67,7 @@ func TestMeshQueueChurn(t *testing.T) {
 	t.Parallel()
 	forKinds(t, []string{"nsns", "ssss", "nnsn"}, func(t *testing.T, kinds string) {
 		messages := 40_000
-		if testing.Short() || raceDetector {
+		if !testsize.Long() || raceDetector {
 			messages = 10_000
 		}
 		m := startMesh(t, mesh.Options{Kinds: kinds})

@@ -16,7 +16,7 @@ import (
 // of the other nodes must not be affected.
 func TestMeshReplace(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct{ from, to string }{{"nnn", "sss"}, {"sss", "sss"}, {"nnn", "nnn"}} {
+	for _, test := range firstOf(2, []struct{ from, to string }{{"nnn", "sss"}, {"sss", "sss"}, {"nnn", "nnn"}}) {
 		if *onlyKinds != "" && *onlyKinds != test.from {
 			continue
 		}
@@ -160,7 +160,7 @@ func TestMeshFirstPublish(t *testing.T) {
 		kinds  string
 		victim int
 	}{{"sss", 0}, {"nns", 2}, {"sns", 0}} {
-		if *onlyKinds != "" && *onlyKinds != test.kinds {
+		if !wantKinds(test.kinds) {
 			continue
 		}
 		t.Run(test.kinds, func(t *testing.T) {

@@ -8,15 +8,16 @@ import (
 	"time"
 
 	"shoal/compat/internal/mesh"
+	"shoal/scripts/testsize"
 )
 
 // TestMeshSimultaneousDial repeatedly starts two nodes that dial each other at the same time. They must
 // settle on one stable route, or on one pool if both are nats-servers.
 func TestMeshSimultaneousDial(t *testing.T) {
 	t.Parallel()
-	const rounds = 10
+	rounds := testsize.Pick(3, 10)
 	for _, kinds := range []string{"sn", "ss", "nn"} {
-		if *onlyKinds != "" && *onlyKinds != kinds {
+		if !wantKinds(kinds) {
 			continue
 		}
 		t.Run(kinds, func(t *testing.T) {

@@ -20,7 +20,7 @@ func TestMeshCrash(t *testing.T) {
 		kinds  string
 		victim int
 	}{{"nns", 2}, {"nns", 0}, {"ssn", 2}, {"ssn", 0}, {"sss", 1}} {
-		if *onlyKinds != "" && *onlyKinds != test.kinds {
+		if !wantKinds(test.kinds) {
 			continue
 		}
 		t.Run(fmt.Sprintf("%s %d", test.kinds, test.victim), func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestMeshStop(t *testing.T) {
 		kinds string
 		stop  func(*mesh.Node) error
 	}{{"nsn", (*mesh.Node).Term}, {"sns", (*mesh.Node).Interrupt}, {"sss", (*mesh.Node).Term}} {
-		if *onlyKinds != "" && *onlyKinds != test.kinds {
+		if !wantKinds(test.kinds) {
 			continue
 		}
 		t.Run(test.kinds, func(t *testing.T) {
@@ -146,7 +146,7 @@ func TestMeshLameDuck(t *testing.T) {
 		kinds  string
 		victim int
 	}{{"nns", 2}, {"nns", 1}, {"ssn", 2}, {"sss", 1}} {
-		if *onlyKinds != "" && *onlyKinds != test.kinds {
+		if !wantKinds(test.kinds) {
 			continue
 		}
 		t.Run(fmt.Sprintf("%s %d", test.kinds, test.victim), func(t *testing.T) {

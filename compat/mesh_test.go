@@ -14,6 +14,7 @@ import (
 
 	"shoal/compat/internal/broker"
 	"shoal/compat/internal/mesh"
+	"shoal/scripts/testsize"
 )
 
 var onlyKinds = flag.String("kinds", "", "test only meshes of these kinds of nodes, such as nns for two of nats-server and one of shoal")
@@ -22,10 +23,27 @@ var onlyKinds = flag.String("kinds", "", "test only meshes of these kinds of nod
 // nats-server has to redial.
 const meshTimeout = 30 * time.Second
 
+// wantKinds reports whether a mesh is tested. One without shoal only shows that the test itself is right, which is
+// left to the long run.
+func wantKinds(kinds string) bool {
+	if *onlyKinds != "" {
+		return *onlyKinds == kinds
+	}
+	return strings.Contains(kinds, "s") || testsize.Long()
+}
+
+// firstOf returns the first n arrangements of a test, or all for the long run or for -kinds.
+func firstOf[T any](n int, all []T) []T {
+	if testsize.Long() || *onlyKinds != "" {
+		return all
+	}
+	return all[:n]
+}
+
 // forKinds runs a parallel subtest for each kind of mesh.
 func forKinds(t *testing.T, all []string, test func(t *testing.T, kinds string)) {
 	for _, kinds := range all {
-		if *onlyKinds != "" && *onlyKinds != kinds {
+		if !wantKinds(kinds) {
 			continue
 		}
 		t.Run(kinds, func(t *testing.T) {

@@ -241,7 +241,7 @@ func (c *pageClients) settle(nc *nats.Conn) {
 func TestUpgradePage(t *testing.T) {
 	t.Parallel()
 	shoal := underTest()
-	for _, test := range []struct {
+	for _, test := range firstOf(3, []struct {
 		name             string
 		old, temporary   broker.Kind
 		new              broker.Kind
@@ -251,7 +251,7 @@ func TestUpgradePage(t *testing.T) {
 		{"nats-server to shoal", broker.Oracle, shoal, shoal, false},
 		{"shoal to nats-server", shoal, broker.Oracle, broker.Oracle, false},
 		{"nats-server", broker.Oracle, broker.Oracle, broker.Oracle, false},
-	} {
+	}) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			p := newPage(t)

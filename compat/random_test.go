@@ -7,9 +7,10 @@ import (
 	"testing"
 
 	"shoal/compat/internal/script"
+	"shoal/scripts/testsize"
 )
 
-var conversations = flag.Int("conversations", 100, "how many random conversations to compare")
+var conversations = flag.Int("conversations", testsize.Pick(8, 100), "how many random conversations to compare")
 
 // TestRandomConversations compares both servers on generated scripts. Repeat a failure with -seed. Its logged
 // text can be saved as a script.
@@ -47,7 +48,7 @@ func compareGenerated(t *testing.T, count int, generate func(seed uint64) (*scri
 					t.Logf("the conversation is\n%s", conversation)
 				}
 			})
-			compare(t, conversation)
+			compare(t, conversation, true, true)
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"shoal/compat/internal/broker"
+	"shoal/scripts/testsize"
 )
 
 // TestServerRestart kills a server and restarts it on the same port. A client must reconnect and keep its
@@ -78,7 +79,7 @@ func TestServerStop(t *testing.T) {
 // must receive every message once and in order.
 func TestReconnectStorm(t *testing.T) {
 	messages := 1_000_000
-	if testing.Short() || raceDetector {
+	if !testsize.Long() || raceDetector {
 		messages = 100_000
 	}
 	const flushEvery = 2000

@@ -11,13 +11,14 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"shoal/compat/internal/broker"
+	"shoal/scripts/testsize"
 )
 
-// TestManyConnections broadcasts one message to thousands of connections.
+// TestManyConnections broadcasts one message to more than a thousand connections.
 func TestManyConnections(t *testing.T) {
-	const connections = 5000
+	connections := testsize.Pick(1200, 5000)
 	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < connections+1000 {
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < uint64(connections)+1000 {
 		t.Skipf("the limit of open files is %d, %d connections need more: %v", limit.Cur, connections, err)
 	}
 	compareRuns(t, nil, func(t *testing.T, server *broker.Server, note func(string, ...any)) {
@@ -35,7 +36,7 @@ func TestManyConnections(t *testing.T) {
 		publisher := connect(t, server)
 		must(t, publisher.Publish("news", []byte("extra")))
 		must(t, publisher.Flush())
-		eventually(t, "the broadcast for all", func() bool { return once.Load() >= connections })
+		eventually(t, "the broadcast for all", func() bool { return once.Load() >= int64(connections) })
 		inParallel(t, connections, func(i int) error { return all[i].Flush() })
 		note("%d got it, %d twice", once.Load(), twice.Load())
 	})

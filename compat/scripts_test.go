@@ -10,12 +10,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"shoal/compat/internal/broker"
 	"shoal/compat/internal/mesh"
 	"shoal/compat/internal/script"
+	"shoal/scripts/testsize"
 )
 
 var (
@@ -45,6 +47,9 @@ func TestAuthScripts(t *testing.T) {
 	playFiles(t, "testdata/auth/*.txt")
 }
 
+// inSample reports whether the script with this index in its file gets all replays.
+func inSample(index int) bool { return index%12 == 0 || testsize.Long() }
+
 func playFiles(t *testing.T, pattern string) {
 	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) == 0 {
@@ -60,10 +65,15 @@ func playFiles(t *testing.T, pattern string) {
 			continue
 		}
 		topic := strings.TrimSuffix(filepath.Base(file), ".txt")
-		for _, s := range scripts {
+		seen := make(map[string]bool) // settings
+		for i, s := range scripts {
+			thorough := inSample(i)
+			// The first INFO depends on the settings, and no script records it.
+			live := thorough || !s.Recorded() || !seen[s.Settings.String()]
+			seen[s.Settings.String()] = true
 			t.Run(topic+"/"+s.Name, func(t *testing.T) {
 				t.Parallel()
-				compare(t, s)
+				compare(t, s, live, thorough)
 			})
 		}
 	}
@@ -79,8 +89,9 @@ func TestScriptsOverWebSocket(t *testing.T) {
 		scripts, err := script.ReadFile(file)
 		must(t, err)
 		topic := strings.TrimSuffix(filepath.Base(file), ".txt")
-		for _, s := range scripts {
-			if s.HalfCloses() || s.Timed() || s.Routed() {
+		scripts = slices.DeleteFunc(scripts, func(s *script.Script) bool { return s.HalfCloses() || s.Timed() || s.Routed() })
+		for i, s := range scripts {
+			if !inSample(i) {
 				continue
 			}
 			t.Run(topic+"/"+s.Name, func(t *testing.T) {
@@ -115,23 +126,27 @@ func replayOverWebSocket(kind broker.Kind, s *script.Script) (transcript script.
 	return transcript, errors.Join(err, server.Stop())
 }
 
-// compare runs all replays of a script.
-func compare(t *testing.T, s *script.Script) {
-	oracle, err := replay(broker.Oracle, s, script.Whole)
-	if err != nil {
-		t.Fatalf("nats-server does not answer as the script says: %v", err)
+// compare replays a script whole, and if thorough also byte by byte and split at random. The responses must be
+// those of nats-server that the script records, and if live also those of a running nats-server.
+func compare(t *testing.T, s *script.Script, live, thorough bool) {
+	var oracle script.Transcript
+	if live {
+		var err error
+		if oracle, err = replay(broker.Oracle, s, script.Whole); err != nil {
+			t.Fatalf("nats-server does not answer as the script says: %v", err)
+		}
 	}
 	all := cuts()
 	switch {
-	case s.Torn() && underTest().Name == broker.Oracle.Name:
+	case s.Torn() && underTest().Name == broker.Oracle.Name, !thorough && !s.Torn():
 		all = all[:1]
-	case s.Timed():
+	case s.Timed(), !thorough:
 		all = all[:2]
 	case s.Routed():
 		all = all[:3]
 	}
 	play := func(cut script.Cut) (script.Transcript, error) { return replay(underTest(), s, cut) }
-	if underTest().Name == broker.Shoal.Name && !leavesState(s, oracle) {
+	if len(all) > 1 && underTest().Name == broker.Shoal.Name && !leavesState(s, oracle) {
 		play = replayOnOneServer(t, s)
 	}
 	for _, cut := range all {
@@ -139,7 +154,7 @@ func compare(t *testing.T, s *script.Script) {
 		switch {
 		case err != nil:
 			t.Fatalf("%s: %v", cut.Name, err)
-		case s.Differs == "" && oracle.Diff(got) != "":
+		case live && s.Differs == "" && oracle.Diff(got) != "":
 			t.Fatalf("%s: %s", cut.Name, oracle.Diff(got))
 		}
 	}
@@ -148,7 +163,7 @@ func compare(t *testing.T, s *script.Script) {
 // leavesState reports whether one replay could affect the next on the same server. A server remembers peers and
 // failed logins, and a client counts towards its account's limit for a moment after it has been removed.
 func leavesState(s *script.Script, transcript script.Transcript) bool {
-	return s.Routed() || strings.Contains(transcript.String(), "-ERR 'Auth") || strings.Contains(s.Settings.String(), "max_conn")
+	return s.Routed() || strings.Contains(transcript.String()+s.String(), "-ERR 'Auth") || strings.Contains(s.Settings.String(), "max_conn")
 }
 
 // replayOnOneServer starts one server for all replays of a script, because a start costs more than a replay.

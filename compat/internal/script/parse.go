@@ -49,6 +49,12 @@ func (s *Script) HalfCloses() bool {
 // Routed reports whether the script opens route connections.
 func (s *Script) Routed() bool { return len(s.routes) > 0 }
 
+// Recorded reports whether the expectations cover all responses after the first INFO. They do not cover the messages
+// in a pool, the handshake of a route, or the further INFO that a client with a protocol version may get.
+func (s *Script) Recorded() bool {
+	return !s.options["free"] && len(s.pool) == 0 && !s.Routed() && !strings.Contains(s.String(), `"protocol"`)
+}
+
 type verb int
 
 const (
