@@ -73,6 +73,8 @@ var rules = []rule{
 	{where: where{"configuration.md", "shoal -c shoal.conf"}, status: 1,
 		before: []string{`$ printf '\n\nmax_paylod: 1MB\n\n\n\n\n\nmqtt { port: 1883 }\n' >shoal.conf`}},
 
+	{where: where{"", "curl -N"}, silent: true},
+
 	{where: where{"migration.md", "shoal stream import"}, before: []string{"b$ nats-server -js", withOrders}, input: "\n"},
 	{where: where{"migration.md", "shoal stream restore"}, before: []string{"$ shoal stream rm --force ORDERS"}},
 
