@@ -112,11 +112,15 @@ func TestDashboardActions(t *testing.T) {
 	s.click("node1")
 	s.act("Drain", "draining")
 	s.act("Take back", "accepts clients again")
+	s.act("Upgrade", "Upgraded node1")
+	s.closePanel()
+	s.click("node0") // the steps below need the login and the page to survive this
+	s.act("Upgrade", "Upgraded node0")
 	s.closePanel()
 	s.click("Balance clients")
 	s.act("Balance", "Nothing to move")
 	s.closePanel()
-	s.await(`document.querySelectorAll("#clients polyline").length === 2`)
+	s.await(`document.body.className === "live" && document.querySelectorAll("#clients polyline").length === 2`)
 
 	must(t, s.page.Navigate(stepContext(t), home+"/streams"))
 	s.click("ORDERS")

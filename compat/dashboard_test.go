@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -187,4 +188,28 @@ func TestDashboardWarns(t *testing.T) {
 	s := openDashboard(t, b, server.Monitor)
 	s.await(`document.getElementById("alerts-title").textContent === "Problems"`)
 	s.await(`document.getElementById("alert-list").textContent.startsWith("one: The certificate for clients (CN=server) expires on ")`)
+}
+
+// TestDashboardFirstFigures measures the time from a navigation until the page has its figures. A test in node/monitor
+// checks the server's share of it on a busy machine too.
+func TestDashboardFirstFigures(t *testing.T) {
+	if os.Getenv("COMPAT_IDLE") == "" {
+		t.Skip("it needs an idle machine: set COMPAT_IDLE=1")
+	}
+	m := newMesh(t, mesh.Options{Kinds: "sss"})
+	must(t, m.Start())
+	awaitMesh(t, m)
+	s := openDashboard(t, newBrowser(t), m.Nodes[0].MonitorURL())
+	s.call("Network.setCacheDisabled", map[string]any{"cacheDisabled": true})
+	const mark = `performance.getEntriesByName("figures")[0]`
+	times := make([]float64, 5)
+	for i := range times {
+		must(t, s.page.Navigate(stepContext(t), m.Nodes[0].MonitorURL()))
+		s.await(mark)
+		must(t, s.page.Evaluate(stepContext(t), mark+".startTime", &times[i]))
+	}
+	slices.Sort(times)
+	if t.Logf("%.0f ms", times); times[len(times)/2] > 300 {
+		t.Error("the median is over 300 ms")
+	}
 }
