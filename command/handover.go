@@ -8,7 +8,6 @@ import (
 	"os"
 	"sync"
 	"syscall"
-	"time"
 
 	"shoal/command/console"
 	"shoal/command/upgrade"
@@ -184,9 +183,11 @@ func (d *daemon) handOver(ctx context.Context, req upgrade.Request, start func()
 	if !req.NoRelay {
 		options.RelayTime = next.RelayTime
 	}
+	d.monitor.SetHandingOver(true)
 	got, err := d.node.HandOver(ctx, next.Conn, options)
 	committing.Wait()
 	if !d.isReplaced() {
+		d.monitor.SetHandingOver(false)
 		return r, next.Abort(err)
 	}
 	r.Action, r.PID, r.RelayTime = upgrade.Upgraded, next.PID, options.RelayTime
@@ -214,14 +215,9 @@ func (d *daemon) commit(next *upgrade.Successor) {
 	d.stopBalancer()
 }
 
-// releaseDelay is the time from an upgrade until the old process collects its garbage. The new process needs the
-// processors first.
-const releaseDelay = time.Second
-
 // relay finishes the HTTP requests that are under way, and waits until the node has no connection left to relay. It
 // closes all connections when ctx ends.
 func (d *daemon) relay(ctx context.Context) {
-	defer time.AfterFunc(releaseDelay, upgrade.ReleaseMemory).Stop()
 	d.endpoints.finish(ctx)
 	select {
 	case <-d.node.Done():

@@ -7,6 +7,7 @@ import (
 
 	"shoal/command/admin"
 	"shoal/command/upgrade"
+	"shoal/node"
 )
 
 // askToTakeOver returns the server that listens on an admin socket, or nil if there is none.
@@ -56,6 +57,7 @@ func (d *daemon) takeOver(ctx context.Context, from *upgrade.Predecessor) (err e
 	if err := errors.Join(openStateDir(s.Node.Cluster.StateDir), d.endpoints.openFiles(s), d.publishAdmin(), d.announce()); err != nil {
 		log.Error("Cannot create all files of the server", "err", err)
 	}
+	log.Info("Server is ready after taking over", "version", node.Version, "name", d.node.Name(), "id", d.node.ID())
 	d.notifier.Ready()
 	from.Serving()
 	return nil

@@ -257,3 +257,17 @@ func TestSignalInterruptsUpgrade(t *testing.T) {
 		t.Errorf("the server ended with %d, and the command with %d", s.status, command.status)
 	}
 }
+
+func TestHealthChecksPassDuringUpgrades(t *testing.T) {
+	s := startServer(t, "-m", "-1", "--store_dir", t.TempDir())
+	url := s.urls.Monitoring[0] + "/healthz"
+	for range 3 {
+		command := startProcess(t, "upgrade", "--node", s.port())
+		eventually(t, "the upgrade ends", func() bool {
+			if status, body := fetch(t, url); status != http.StatusOK {
+				t.Errorf("status %d: %s", status, body)
+			}
+			return command.out.String() != ""
+		})
+	}
+}

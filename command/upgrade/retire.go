@@ -14,6 +14,10 @@ import (
 // exitGrace is how long the waiter lets relays write their last bytes after the server has exited.
 const exitGrace = 3 * time.Second
 
+// releaseDelay is the time from an upgrade until the old process collects its garbage. The new process needs the
+// processors first.
+const releaseDelay = time.Second
+
 // ExitStatus is an error that another process has reported. This process only exits with the status.
 type ExitStatus int
 
@@ -38,10 +42,13 @@ func (p *Process) Retire(signals chan os.Signal, relay func(context.Context)) er
 		defer p.notifier.Watch(func(context.Context) error { return nil })()
 	}
 	ctx, cut := context.WithCancel(context.Background())
+	release := time.AfterFunc(releaseDelay, releaseMemory)
+	defer release.Stop()
 	relayed := make(chan struct{})
 	go func() {
 		defer close(relayed)
 		relay(ctx)
+		release.Reset(releaseDelay)
 	}()
 	defer func() {
 		cut()
@@ -112,7 +119,6 @@ func (p *Process) wait(signals, children <-chan os.Signal, relayed <-chan struct
 			expired = true
 		case <-relayed:
 			relayed = nil
-			ReleaseMemory()
 		case sig := <-signals:
 			if !exited && !p.Forward(sig) && p.stopsRelay(sig) {
 				return nil
@@ -122,7 +128,7 @@ func (p *Process) wait(signals, children <-chan os.Signal, relayed <-chan struct
 			case !ok:
 				events = nil
 			case e.Kind == eventExited:
-				statuses[pid] = int(e.Status)
+				statuses[pid] = max(statuses[pid], int(e.Status)) // a process can crash after its own report
 			case e.Kind == eventServes && pid >= 0:
 				p.successor, grace = pid, nil
 				if syscall.Kill(pid, 0) == nil {
@@ -148,8 +154,8 @@ func reap(exited func(pid, status int)) {
 	}
 }
 
-// ReleaseMemory returns unused memory to the system.
-func ReleaseMemory() {
+// releaseMemory returns unused memory to the system.
+func releaseMemory() {
 	runtime.GC() // pools keep their content for one collection
 	debug.FreeOSMemory()
 }

@@ -138,6 +138,8 @@ func (s *Successor) explain(cause error, end, line string) error {
 		return fmt.Errorf("%s cannot take over: %w", s.File, refusal)
 	case strings.HasPrefix(line, "shoal: "+strings.TrimSuffix(successorFlag, "=")):
 		return fmt.Errorf("%s is a shoal that is too old to take over, it needs a restart", s.File)
+	case errors.Is(cause, handover.ErrNotShoal):
+		return fmt.Errorf("%s is not a shoal: it does not speak the handover protocol", s.File)
 	case silent && !greeted:
 		return fmt.Errorf("%s is not a shoal, or it hangs: no answer within %v", s.File, s.timeout)
 	case silent && !s.ready:

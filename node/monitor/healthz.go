@@ -135,6 +135,7 @@ func (h *Handler) healthz(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, q.err.Error(), http.StatusBadRequest)
 		return
 	}
+	h.awaitStreams(&o)
 	z := h.Healthz(o)
 	code := z.StatusCode
 	z.StatusCode = 0 // sent as the HTTP status instead

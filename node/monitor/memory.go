@@ -1,6 +1,9 @@
 package monitor
 
-import "time"
+import (
+	"net/http"
+	"time"
+)
 
 // Memory is what a monitor passes on to the monitor of the next process in an upgrade.
 type Memory struct {
@@ -28,4 +31,22 @@ func (m *Monitor) Restore(memory Memory) {
 		count.Add(memory.Requests[path])
 	}
 	m.history.restore(memory)
+	m.restored.Store(time.Now().UnixMilli())
+}
+
+// SetHandingOver says whether the node is moving, or has moved, to another process. Its streams then stop on purpose,
+// which does not fail the health check.
+func (m *Monitor) SetHandingOver(on bool) { m.handingOver.Store(on) }
+
+// streamsGrace is how long after an upgrade a health check waits for the streams.
+const streamsGrace = 3 * time.Second
+
+// awaitStreams delays a health check while the streams start after an upgrade, so that a load balancer sees no failure.
+func (m *Monitor) awaitStreams(o *HealthzOptions) {
+	for !o.Alive && time.Since(time.UnixMilli(m.restored.Load())).Abs() < streamsGrace {
+		if code, _ := m.checkStreams(o); code != http.StatusServiceUnavailable {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }

@@ -32,6 +32,9 @@ type Monitor struct {
 	balancer *balance.Balancer        // may be nil
 	requests map[string]*atomic.Int64 // request counters by path, shared by all Handlers
 
+	handingOver atomic.Bool  // see SetHandingOver
+	restored    atomic.Int64 // time of Restore, in Unix milliseconds
+
 	history     history
 	streamRates streamRates
 	dashboard   dashboard

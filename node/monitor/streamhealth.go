@@ -30,7 +30,7 @@ func (m *Monitor) checkStreams(o *HealthzOptions) (int, *HealthError) {
 		err = clusterHealth(js.Cluster(), o.MetaOnly)
 	}
 	switch {
-	case errors.Is(err, jetstream.ErrOtherServer):
+	case errors.Is(err, jetstream.ErrOtherServer), m.handingOver.Load():
 		return 0, nil
 	case err != nil:
 		return http.StatusServiceUnavailable, &HealthError{Type: "JETSTREAM", Error: err.Error()}
