@@ -87,8 +87,9 @@ func (l *serverLog) open(s *settings) (output, error) {
 	if o.destination == l.destination {
 		o.file, o.syslog = l.file, l.output.syslog
 	}
+	format := s.Log.Format // the log outlives the node in an upgrade, and s would keep the node in memory
 	handlerTo := func(w io.Writer) slog.Handler {
-		if s.Log.Format == "json" {
+		if format == "json" {
 			return logtext.NewJSONHandler(w, options)
 		}
 		return logtext.NewHandler(w, options)
