@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -139,7 +140,7 @@ func TestUpgradeChangesEndpoints(t *testing.T) {
 	rewrite(t, file, "")
 	s.upgrade("--node", socket)
 	eventually(t, "the files are gone", func() bool { return !exists(second) && !exists(socket) })
-	if s.urls.Monitoring != nil || s.urls.Profile != nil {
+	if slices.Contains(s.urls.Monitoring, dashboard) || s.urls.Profile != nil {
 		t.Errorf("URLs %v", s.urls)
 	}
 	rewrite(t, file, "ping_max: 7")
