@@ -60,7 +60,7 @@ func TestImage(t *testing.T) {
 	if uid == 0 || gid == 0 {
 		t.Error("the server runs as root")
 	}
-	if got := only[*instructions.ExposeCommand](t, image).Ports; !slices.Equal(got, []string{"4222", "6222/tcp", "6222/udp", "8222"}) {
+	if got := only[*instructions.ExposeCommand](t, image).Ports; !slices.Equal(got, []string{"4222/tcp", "6222/tcp", "6222/udp", "8222/tcp"}) {
 		t.Errorf("the image exposes %v", got)
 	}
 	entry := only[*instructions.EntrypointCommand](t, image)
@@ -135,9 +135,6 @@ func TestImageRuns(t *testing.T) {
 	for dir := root; dir != os.TempDir(); dir = filepath.Dir(dir) {
 		must(t, os.Chmod(dir, 0o755))
 	}
-	for _, dir := range []string{"", "run", "data"} {
-		must(t, os.Chown(filepath.Join(root, dir), int(uid), int(gid)))
-	}
 	inside := func(args ...string) *exec.Cmd {
 		cmd := exec.Command(entry[0], args...)
 		cmd.Dir = "/"
@@ -148,9 +145,9 @@ func TestImageRuns(t *testing.T) {
 		return cmd
 	}
 	// Use free ports, and no peers to wait for.
-	args := strings.NewReplacer("8222", "-1", "0.0.0.0:6222", "127.0.0.1:-1").
-		Replace(strings.Join(only[*instructions.CmdCommand](t, image).CmdLine, " "))
-	server := inside(append(strings.Fields(args), "-a", "127.0.0.1", "-p", "-1", "-n", "boxed")...)
+	config := strings.NewReplacer("8222", "-1", "port: 6222", `listen: "127.0.0.1:-1"`).Replace(string(read(t, "docker", "nats-server.conf")))
+	must(t, os.WriteFile(filepath.Join(root, "nats-server.conf"), []byte(config), 0o644))
+	server := inside(append(only[*instructions.CmdCommand](t, image).CmdLine, "-a", "127.0.0.1", "-p", "-1", "-n", "boxed")...)
 	_, ended := startProcess(t, server)
 	eventually(t, "shoal members answers", func() bool {
 		out, err := inside("members").CombinedOutput()

@@ -194,7 +194,7 @@ func (s *Service) openDir(storeDir string) (dir *disk.Dir, err error) {
 		return s.heir == nil || !errors.Is(err, disk.ErrLocked)
 	})
 	if err != nil && !errors.Is(err, disk.ErrLocked) {
-		err = fmt.Errorf("%w; set --store_dir to a directory that this user can write", err)
+		err = fmt.Errorf("%w; set --store_dir to a directory that user %d can write, or change its owner", err, os.Getuid())
 	}
 	return dir, err
 }
