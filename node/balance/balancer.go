@@ -26,6 +26,7 @@ type Balancer struct {
 	enabled func() bool
 	memory  memory
 	gate    gate
+	movesMu sync.RWMutex // held for reading during each move
 
 	// The fields below belong to the goroutine that runs the rounds.
 

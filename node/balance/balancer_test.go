@@ -153,8 +153,14 @@ func TestGivesUpIfClientsDoNotReconnect(t *testing.T) {
 
 func TestNothingMoves(t *testing.T) {
 	for want, change := range map[string]func(a, b *member){
-		"balance is off":        func(a, _ *member) { a.off.Store(true) },
-		"drain":                 func(_, b *member) { must(b.t, b.node.Drain(b.t.Context(), true)) },
+		"balance is off": func(a, _ *member) { a.off.Store(true) },
+		"drain":          func(_, b *member) { must(b.t, b.node.Drain(b.t.Context(), true)) },
+		"b is being upgraded": func(_, b *member) {
+			release, err := b.node.ClaimUpgrade()
+			must(b.t, err)
+			b.t.Cleanup(release)
+			b.AwaitMoves()
+		},
 		"no address of its own": func(a, b *member) { must(b.t, b.node.Advertise(a.node.Addr().String())) },
 		"no_advertise": func(a, _ *member) {
 			o := a.node.Options()

@@ -9,6 +9,7 @@ import (
 
 	"shoal/membership"
 	"shoal/node/clients"
+	"shoal/node/handover"
 )
 
 func twoServers() servers {
@@ -109,7 +110,9 @@ func TestChangesOfMembers(t *testing.T) {
 		now := time.Now()
 		old.memory.observe(active, now.Add(-window-time.Second))
 		old.memory.observe(active, now)
-		next.Restore(old.State())
+		var state State
+		must(t, handover.Unmarshal(handover.Marshal(old.State()), &state))
+		next.Restore(state)
 		next.memory.observe(nil, now) // gossip starts anew
 		next.memory.observe([]membership.Member{c.member}, now)
 		open, _ := next.memory.observe(active, now)

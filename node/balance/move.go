@@ -66,7 +66,10 @@ func (b *Balancer) carryOut(ctx context.Context, moves []*move, now time.Time) e
 	defer wg.Wait()
 	for i, m := range moves {
 		wg.Go(func() {
-			if !sleep(ctx, time.Duration(i)*moveGap) || b.node.Claimed() {
+			due := sleep(ctx, time.Duration(i)*moveGap)
+			b.movesMu.RLock()
+			defer b.movesMu.RUnlock()
+			if !due || b.node.Claimed() {
 				m.canceled.Store(true)
 			} else if !b.node.Clients().Move(ctx, m.id, m.urls) {
 				m.canceled.Store(true)
@@ -78,6 +81,13 @@ func (b *Balancer) carryOut(ctx context.Context, moves []*move, now time.Time) e
 		b.follow(ctx, now)
 	}
 	return nil
+}
+
+// AwaitMoves waits until the clients that are being moved are disconnected, which takes about 50 ms at most. After
+// [node.Node.ClaimUpgrade] no further move begins, so no client is handed over in the middle of one.
+func (b *Balancer) AwaitMoves() {
+	b.movesMu.Lock()
+	defer b.movesMu.Unlock()
 }
 
 // follow records what has become of the clients that are on their way.
