@@ -32,7 +32,7 @@ func (u *upgradeAll) flags() []cli.Flag {
 	return append([]cli.Flag{
 		&cli.BoolFlag{Category: category, Name: "all", Destination: &u.enabled,
 			Usage: "upgrade all servers one by one, and stop at the first failure; install the new program on every machine first"},
-		&cli.GenericFlag{Category: category, Name: "pause", Value: cmdline.Duration(&u.options.Pause),
+		&cli.GenericFlag{Category: category, Name: "pause", Value: cmdline.DurationOrZero(&u.options.Pause),
 			Usage: "`TIME` to watch each server after its upgrade"},
 		&cli.BoolFlag{Category: category, Name: "drain", Destination: &u.options.Drain,
 			Usage: "drain a server that cannot be upgraded in place, and wait until you have replaced it"},

@@ -110,7 +110,10 @@ func (s *Service) start(from string, c *Call) error {
 	s.log.Info("Asked to upgrade", "by", from, "file", status.Path, "check", c.Request.Check)
 	s.running = true
 	s.upgrades.Go(func() {
-		_, _ = s.upgrader.Upgrade(s.ctx, c.Request) // the caller finds the outcome in the status
+		// The caller finds the outcome in the status.
+		if _, err := s.upgrader.Upgrade(s.ctx, c.Request); err != nil {
+			s.log.Warn("The upgrade has failed", "err", err)
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.running = false
