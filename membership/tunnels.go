@@ -128,6 +128,13 @@ func (ts *tunnels) write(addr string, to *tunnel) (broken bool) {
 		return true
 	}
 	defer nc.Close()
+	// The member sends nothing, so a read returns when it closes the stream, as it does in an upgrade. Writes would
+	// notice that only after they have lost packets.
+	opened, closed := time.Now(), make(chan struct{})
+	ts.t.spawn(func() {
+		defer close(closed)
+		_, _ = io.Copy(io.Discard, nc)
+	})
 	w := bufio.NewWriter(nc)
 	w.WriteByte(tunnelMark)
 	idle := time.NewTimer(tunnelIdleTimeout)
@@ -136,6 +143,8 @@ func (ts *tunnels) write(addr string, to *tunnel) (broken bool) {
 		select {
 		case <-ts.t.ctx.Done():
 			return false
+		case <-closed:
+			return time.Since(opened) < tunnelRetryDelay
 		case <-idle.C:
 			return false
 		case frame := <-to.queue:
