@@ -8,9 +8,9 @@ import (
 )
 
 // suspend stops the streams of the old process, and describes them. resume or release follows.
-func (h *streamHost) suspend(ctx context.Context) (draft []byte, err error) {
+func (h *streamHost) suspend(ctx context.Context, send func([]byte) error) (draft []byte, err error) {
 	if h != nil {
-		h.suspension, draft, err = h.JetStream().Suspend(ctx)
+		h.suspension, draft, err = h.JetStream().Suspend(ctx, send)
 	}
 	return draft, err
 }
@@ -46,6 +46,14 @@ func (h *streamHost) release() {
 	if h.isClustered() {
 		h.links.Attach(nil)
 	}
+}
+
+// addMemory takes what suspend has sent ahead.
+func (h *streamHost) addMemory(part []byte) error {
+	if h == nil {
+		return h.prepare(part)
+	}
+	return h.JetStream().AddMemory(part)
 }
 
 // prepare subscribes in the new process as the streams of the old one have.

@@ -42,7 +42,7 @@ func (n *Node) Relayed() (count int, since time.Time) { return n.upgrade.relays.
 func (n *Node) parts() transfer.Parts {
 	h := n.streams
 	return transfer.Parts{Broker: n.broker, Clients: n.clients, Mesh: n.mesh, System: n.system, Relays: &n.upgrade.relays, Log: n.log,
-		Streams: transfer.Streams{Suspend: h.suspend, Held: h.held, Resume: h.resume, Prepare: h.prepare, Inherit: h.inherit}}
+		Streams: transfer.Streams{Suspend: h.suspend, Held: h.held, Resume: h.resume, AddMemory: h.addMemory, Prepare: h.prepare, Inherit: h.inherit}}
 }
 
 // HandOver moves the node to the process that calls [Node.TakeOver] at the other end of c. On an error the node serves

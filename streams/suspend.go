@@ -10,16 +10,49 @@ import (
 // Format grows whenever an engine writes something to its store that earlier ones cannot read.
 const Format = 1
 
-// Memory holds the streams of the local memory group on their way to another engine.
-type Memory struct{ state *state.State }
+// Memory receives the local memory streams of another engine, for [Options.Memory]. Only one engine can use it.
+type Memory struct {
+	copy  state.Copy
+	state *state.State
+}
 
-// LoadMemory decodes the result of [Engine.Suspend] for [Options.Memory]. Only one engine can use it.
-func LoadMemory(image []byte) (*Memory, error) {
-	s, err := state.RestoreImage(image)
+// Add takes a part from [Engine.CopyMemory].
+func (m *Memory) Add(part []byte) error { return asMemoryError(m.copy.Add(part)) }
+
+// Finish takes the image from [Engine.Suspend].
+func (m *Memory) Finish(image []byte) (err error) {
+	m.state, err = m.copy.Finish(image)
+	return asMemoryError(err)
+}
+
+func asMemoryError(err error) error {
 	if err != nil {
-		return nil, fmt.Errorf("read the memory streams: %w", err)
+		return fmt.Errorf("read the memory streams: %w", err)
 	}
-	return &Memory{s}, nil
+	return nil
+}
+
+// Copier remembers what [Engine.CopyMemory] has sent.
+type Copier = state.Copier
+
+// CopyMemory sends the messages of the local memory streams, which stay in use. send must not keep its argument.
+func (e *Engine) CopyMemory(send func(part []byte) error) (*Copier, error) {
+	const passes, partSize = 2, 256 << 10 // the second pass sends what has arrived during the first
+	m := e.Replica(MemoryGroup).machine
+	copier := m.state.NewCopier()
+	for range passes {
+		m.with(copier.BeginPass)
+		for part := []byte{}; part != nil; {
+			err := m.query(func() error { part = copier.Part(part, partSize); return nil })
+			if err == nil && part != nil {
+				err = send(part)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("copy the memory streams: %w", err)
+			}
+		}
+	}
+	return copier, nil
 }
 
 func (e *Engine) localReplicas() []*Replica { return e.Replicas()[:FileGroup+1] }
@@ -42,8 +75,8 @@ func (e *Engine) HoldTimers(hold bool) {
 }
 
 // Suspend commits the queued proposals of the local groups, which refuse further ones until Resume. It returns an image
-// of the memory streams. Shared groups go on.
-func (e *Engine) Suspend(ctx context.Context) (image []byte, err error) {
+// of the memory streams, without what the copier has sent. Shared groups go on.
+func (e *Engine) Suspend(ctx context.Context, copier *Copier) (image []byte, err error) {
 	for _, r := range e.localReplicas() {
 		err := awaitResult(ctx, func(done func(Result)) {
 			r.propose(nil, noEffect, true, done, func(b []byte) []byte {
@@ -56,7 +89,7 @@ func (e *Engine) Suspend(ctx context.Context) (image []byte, err error) {
 		}
 	}
 	m := e.Replica(MemoryGroup).machine
-	err = m.query(func() error { image = m.state.Image(); return nil })
+	err = m.query(func() error { image = copier.Image(); return nil })
 	return image, err
 }
 

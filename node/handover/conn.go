@@ -30,7 +30,10 @@ const (
 var ErrNotShoal = errors.New("the other process does not speak the handover protocol of shoal")
 
 // Conn is a connection between two processes. One goroutine may send while another receives.
-type Conn struct{ socket *net.UnixConn }
+type Conn struct {
+	socket *net.UnixConn
+	unread *Message // left by ReceiveEach
+}
 
 // Message is a message whose body is not decoded.
 type Message struct {
@@ -55,7 +58,7 @@ type Refusal struct{ Text string }
 func (r *Refusal) Error() string { return r.Text }
 
 // NewConn returns a connection over a stream socket.
-func NewConn(socket *net.UnixConn) *Conn { return &Conn{socket} }
+func NewConn(socket *net.UnixConn) *Conn { return &Conn{socket: socket} }
 
 // SetDeadline limits all sending and receiving. After a timeout the connection is unusable.
 func (c *Conn) SetDeadline(t time.Time) error { return c.socket.SetDeadline(t) }
@@ -131,8 +134,29 @@ func (c *Conn) Receive(kind string, v any) ([]*os.File, error) {
 	return m.Files, nil
 }
 
+// ReceiveEach passes the bodies of the next messages to take, as long as they are of the given kind.
+func (c *Conn) ReceiveEach(kind string, take func(body []byte) error) error {
+	for {
+		m, err := c.Next()
+		if err != nil {
+			return fmt.Errorf("wait for %q: %w", kind, err)
+		}
+		if m.Kind != kind || len(m.Requires)+len(m.Files) > 0 {
+			c.unread = &m
+			return nil
+		}
+		if err := take(m.Body); err != nil {
+			return err
+		}
+	}
+}
+
 // Next returns the next message of any kind.
 func (c *Conn) Next() (Message, error) {
+	if m := c.unread; m != nil {
+		c.unread = nil
+		return *m, nil
+	}
 	h, err := c.readHeader()
 	if err != nil {
 		return Message{}, err

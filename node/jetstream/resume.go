@@ -13,10 +13,13 @@ import (
 // lockTimeout limits the wait for the old process to close the store.
 const lockTimeout = time.Minute
 
+// AddMemory takes a part of the memory streams that [Service.Suspend] has sent ahead. Prepare follows.
+func (s *Service) AddMemory(part []byte) error { return s.memory.Add(part) }
+
 // Prepare makes a service that does not run yet continue a suspended one. It subscribes, and holds the messages until
 // Run has opened the store. The caller passes the messages of the old process to the result, or else calls Abandon.
 func (s *Service) Prepare(draft []byte) (*suspension.Heir, error) {
-	h, err := suspension.NewHeir(draft)
+	h, err := suspension.NewHeir(draft, &s.memory)
 	if err == nil && s.options().FS == nil {
 		err = h.CheckDir(streamsDir(s.options().StoreDir))
 	}

@@ -66,6 +66,7 @@ type Service struct {
 	suspensions chan func()        // for Run
 	isSuspended atomic.Bool
 	heir        *suspension.Heir // nil unless Run is to continue another process
+	memory      streams.Memory   // of that process
 	running     context.Context  // its cause is the reason for the stop
 	stop        context.CancelCauseFunc
 

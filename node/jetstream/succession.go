@@ -211,6 +211,8 @@ func (c *clustered) checkStandBys() {
 // yield hands all replicated streams to other nodes, and makes those hold back their calls.
 func (c *clustered) yield(ctx context.Context) error {
 	l := &c.leadership
+	ctx, stop := context.WithTimeout(ctx, yieldTimeout)
+	defer stop()
 	if err := c.cluster.Yield(ctx); err != nil {
 		return fmt.Errorf("%w; try again when /healthz succeeds on all servers", err)
 	}

@@ -14,24 +14,25 @@ import (
 	"shoal/streams"
 )
 
-// yieldTimeout limits what precedes a suspension. The streams are served meanwhile.
+// yieldTimeout limits the wait for the start of the service, and that for other leaders.
 const yieldTimeout = 15 * time.Second
 
 var errTransfer = errors.New("a backup or restore of a stream is running; upgrade when it has finished")
 
 // Suspend stops serving, and describes the service for [Service.Prepare] in a new process. Other nodes lead the
-// replicated streams by then. The subscriptions stay, and their messages are held.
+// replicated streams by then. The subscriptions stay, and their messages are held. The bulk of the memory streams goes
+// to send beforehand, for [Service.AddMemory].
 //
 // The caller ends the suspension. With [suspension.ErrReleased], Run then closes the store and returns. With any other
 // reason, the service goes on where it was. The results are nil if the service has stopped before.
-func (s *Service) Suspend(ctx context.Context) (_ *suspension.Suspension, draft []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, yieldTimeout)
+func (s *Service) Suspend(ctx context.Context, send func(part []byte) error) (_ *suspension.Suspension, draft []byte, err error) {
+	waiting, cancel := context.WithTimeout(ctx, yieldTimeout)
 	defer cancel()
 	var u *suspension.Suspension
 	ready := make(chan struct{})
 	select {
 	case s.suspensions <- func() {
-		s.suspend(ctx, func(begun *suspension.Suspension, b []byte, failure error) {
+		s.suspend(ctx, send, func(begun *suspension.Suspension, b []byte, failure error) {
 			u, draft, err = begun, b, failure
 			close(ready)
 		})
@@ -40,19 +41,23 @@ func (s *Service) Suspend(ctx context.Context) (_ *suspension.Suspension, draft 
 		return u, draft, err
 	case <-s.running.Done():
 		return nil, nil, nil
-	case <-ctx.Done():
+	case <-waiting.Done():
 		return nil, nil, errors.New("the streams still wait for the disk or for a peer; try again when /healthz succeeds")
 	}
 }
 
 // suspend runs in Run until the suspension ends, so no account starts or stops meanwhile. It calls ready once.
-func (s *Service) suspend(ctx context.Context, ready func(*suspension.Suspension, []byte, error)) {
+func (s *Service) suspend(ctx context.Context, send func([]byte) error, ready func(*suspension.Suspension, []byte, error)) {
 	s.isSuspended.Store(true)
 	defer s.isSuspended.Store(false)
 	for len(s.systemJobs) > 0 {
 		(<-s.systemJobs)()
 	}
+	var copier *streams.Copier
 	err := s.checkSuspension()
+	if err == nil {
+		copier, err = s.engine.CopyMemory(send)
+	}
 	if err == nil {
 		err = s.mode.yield(ctx)
 	}
@@ -65,8 +70,8 @@ func (s *Service) suspend(ctx context.Context, ready func(*suspension.Suspension
 	for _, a := range s.accountList() {
 		intakes[a.name] = a.intake
 	}
-	u := suspension.New(intakes, s.engine.Replica(streams.MemoryGroup).Usage("").Memory)
-	draft, err := s.detach(u)
+	u := suspension.New(intakes)
+	draft, err := s.detach(u, copier)
 	if err != nil {
 		u.End(cmp.Or(context.Cause(u), err))
 		err = context.Cause(u)
@@ -107,7 +112,7 @@ func (s *Service) checkSuspension() error {
 }
 
 // detach answers the messages that have come before the suspension, and then detaches all streams.
-func (s *Service) detach(ctx context.Context) (draft []byte, err error) {
+func (s *Service) detach(ctx context.Context, copier *streams.Copier) (draft []byte, err error) {
 	s.engine.HoldTimers(true)
 	accounts, since := s.accountList(), time.Now()
 	isIdle := func() bool { return !slices.ContainsFunc(accounts, (*account).isBusy) }
@@ -138,7 +143,7 @@ func (s *Service) detach(ctx context.Context) (draft []byte, err error) {
 			state.Accounts[i].Streams = append(state.Accounts[i].Streams, *st.(*suspension.Stream))
 		}
 	}
-	image, err := s.engine.Suspend(ctx)
+	image, err := s.engine.Suspend(ctx, copier)
 	if c := s.Cluster(); c != nil {
 		state.Standing = c.Standing()
 	}

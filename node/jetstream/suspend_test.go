@@ -3,6 +3,7 @@ package jetstream_test
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"log/slog"
@@ -71,6 +72,20 @@ func wantWork(t testing.TB, next func() string) {
 	}
 }
 
+// suspended is all that goes to the new process.
+type suspended struct {
+	Parts       [][]byte
+	Draft, Held []byte
+}
+
+func (s *server) suspend() (u *suspension.Suspension, sent suspended, err error) {
+	u, sent.Draft, err = s.JetStream().Suspend(s.t.Context(), func(part []byte) error {
+		sent.Parts = append(sent.Parts, slices.Clone(part))
+		return nil
+	})
+	return u, sent, err
+}
+
 // bareHost runs a service without a node.
 type bareHost struct{}
 
@@ -83,7 +98,7 @@ func (bareHost) AwaitTurn(context.Context)                   {}
 func (bareHost) Mesh() jetstream.Mesh                        { return nil }
 
 // inherit returns a service on a new broker that has taken over. An empty dir stands for an empty store.
-func inherit(t testing.TB, dir string, draft, held []byte) (*pubsub.Broker, *jetstream.Service, error) {
+func inherit(t testing.TB, dir string, sent suspended) (*pubsub.Broker, *jetstream.Service, error) {
 	n, err := node.New(node.Options{})
 	check(t, err)
 	broker := n.Broker()
@@ -94,16 +109,21 @@ func inherit(t testing.TB, dir string, draft, held []byte) (*pubsub.Broker, *jet
 	service, err := jetstream.New(broker, bareHost{}, o)
 	check(t, err)
 	t.Cleanup(service.Abandon)
-	heir, err := service.Prepare(draft)
+	for _, part := range sent.Parts {
+		if err := service.AddMemory(part); err != nil {
+			return nil, nil, err
+		}
+	}
+	heir, err := service.Prepare(sent.Draft)
 	if err == nil {
-		err = heir.Inherit(held)
+		err = heir.Inherit(sent.Held)
 	}
 	return broker, service, err
 }
 
 // continueWork checks that another service finishes the work.
-func continueWork(t *testing.T, dir string, draft, held []byte) {
-	broker, service, err := inherit(t, dir, draft, held)
+func continueWork(t *testing.T, dir string, sent suspended) {
+	broker, service, err := inherit(t, dir, sent)
 	check(t, err)
 	client, err := broker.NewLocal(pubsub.LocalOptions{Account: node.GlobalAccount})
 	check(t, err)
@@ -132,12 +152,12 @@ func TestSuspendedWorkGoesOn(t *testing.T) {
 				list, _ := startOnDisk(t, 1)
 				r := beginWork(list[0], storage)
 				pinned := r.info().PriorityGroups[0].PinnedID
-				u, draft, err := list[0].JetStream().Suspend(t.Context())
+				u, sent, err := list[0].suspend()
 				check(t, err)
 				endWork(r)
-				held := u.Held()
+				sent.Held = u.Held()
 				if u.End(reason); reason == suspension.ErrReleased {
-					continueWork(t, list[0].options.JetStream.StoreDir, draft, held)
+					continueWork(t, list[0].options.JetStream.StoreDir, sent)
 				} else {
 					wantWork(t, r.next)
 					if r.shows("2/6 1/1 1 0 0"); r.info().PriorityGroups[0].PinnedID != pinned {
@@ -147,40 +167,41 @@ func TestSuspendedWorkGoesOn(t *testing.T) {
 				if check(t, r.Flush()); len(r.inbox) > 0 {
 					t.Errorf("got %s in addition", r.next())
 				}
-				if path := "testdata/suspended/" + *record; *record != "" && storage == "memory" {
-					check(t, cmp.Or(os.WriteFile(path+".draft", draft, 0o644), os.WriteFile(path+".held", held, 0o644)))
+				if data, _ := json.Marshal(sent); *record != "" && storage == "memory" {
+					check(t, os.WriteFile("testdata/suspended/"+*record+".json", data, 0o644))
 				}
 			})
 		}
 	}
 }
 
-func eachRecording(t testing.TB, use func(draft, held []byte)) {
-	paths, _ := filepath.Glob("testdata/suspended/*.draft")
+func eachRecording(t testing.TB, use func(sent suspended)) {
+	paths, _ := filepath.Glob("testdata/suspended/*.json")
 	if len(paths) == 0 {
 		t.Fatal("there is no recording")
 	}
 	for _, path := range paths {
-		draft, err := os.ReadFile(path)
-		check(t, err)
-		held, err := os.ReadFile(strings.TrimSuffix(path, "draft") + "held")
-		check(t, err)
-		use(draft, held)
+		var sent suspended
+		data, err := os.ReadFile(path)
+		check(t, cmp.Or(err, json.Unmarshal(data, &sent)))
+		use(sent)
 	}
 }
 
 func TestWorkOfEachReleaseGoesOn(t *testing.T) {
-	eachRecording(t, func(draft, held []byte) { continueWork(t, "", draft, held) })
+	eachRecording(t, func(sent suspended) { continueWork(t, "", sent) })
 }
 
 func FuzzSuspension(f *testing.F) {
-	eachRecording(f, func(draft, held []byte) {
-		heir, err := suspension.NewHeir(draft)
+	eachRecording(f, func(sent suspended) {
+		var memory streams.Memory
+		check(f, memory.Add(sent.Parts[0]))
+		heir, err := suspension.NewHeir(sent.Draft, &memory)
 		check(f, err)
-		f.Add(draft, held, (&suspension.Succession{Streams: heir.Accounts[0].Streams}).Encode())
+		f.Add(sent.Parts[0], sent.Draft, sent.Held, (&suspension.Succession{Streams: heir.Accounts[0].Streams}).Encode())
 	})
-	f.Fuzz(func(t *testing.T, draft, held, succession []byte) {
-		inherit(t, "", draft, held)
+	f.Fuzz(func(t *testing.T, part, draft, held, succession []byte) {
+		inherit(t, "", suspended{[][]byte{part}, draft, held})
 		suspension.ParseSuccession(succession)
 	})
 }
@@ -193,7 +214,7 @@ func wantError(t testing.TB, err error, text string) {
 }
 
 func TestNewProcessRefusesStreams(t *testing.T) {
-	dir, image := t.TempDir(), slices.Clip(state.New(nil).Image())
+	dir, image := t.TempDir(), slices.Clip(state.New(nil).NewCopier().Image())
 	for text, draft := range map[string][]byte{
 		"truncated":            {1},
 		"use a newer program":  (&suspension.State{Format: streams.Format + 1}).Draft(image),
@@ -201,10 +222,10 @@ func TestNewProcessRefusesStreams(t *testing.T) {
 		"store_dir":            (&suspension.State{StoreDir: dir}).Draft(image),
 		"cannot use the store": (&suspension.State{StoreDir: filepath.Join(dir, "streams")}).Draft(image),
 	} {
-		_, _, err := inherit(t, dir, draft, nil)
+		_, _, err := inherit(t, dir, suspended{Draft: draft})
 		wantError(t, err, text)
 	}
-	_, _, err := inherit(t, "", (&suspension.State{Domain: "d"}).Draft(image), nil)
+	_, _, err := inherit(t, "", suspended{Draft: (&suspension.State{Domain: "d"}).Draft(image)})
 	wantError(t, err, "jetstream.domain")
 }
 
@@ -212,7 +233,7 @@ func TestRestorePreventsSuspension(t *testing.T) {
 	s := startServer(t)
 	c := s.connect("")
 	c.call("STREAM.RESTORE.S", `{"config":{"name":"S"}}`, "deliver_subject")
-	_, _, err := s.JetStream().Suspend(t.Context())
+	_, _, err := s.suspend()
 	wantError(t, err, "a backup or restore of a stream is running")
 	c.create("T", "")
 }
@@ -220,13 +241,14 @@ func TestRestorePreventsSuspension(t *testing.T) {
 func TestFloodEndsSuspension(t *testing.T) {
 	s := startServer(t)
 	r := s.newReader(`,"storage":"memory","max_msgs":1`, "")
-	u, draft, err := s.JetStream().Suspend(t.Context())
+	u, sent, err := s.suspend()
 	check(t, err)
 	for i, payload := 0, make([]byte, intake.FullSize/32); i < 32; i++ {
 		check(t, r.Publish("S.a", payload))
 	}
 	r.ask("S.a", "", `"seq":33`)
-	_, _, err = inherit(t, "", draft, u.Held())
+	sent.Held = u.Held()
+	_, _, err = inherit(t, "", sent)
 	wantError(t, err, context.Cause(u).Error())
 }
 
@@ -239,7 +261,7 @@ func TestHangingDiskEndsSuspension(t *testing.T) {
 	defer resume()
 	r.send(ackSubject(1), "", "")
 	check(t, r.Flush())
-	_, _, err := s.JetStream().Suspend(t.Context())
+	_, _, err := s.suspend()
 	wantError(t, err, "check the disk")
 	endWork(r)
 	resume()

@@ -43,7 +43,7 @@ func startOnDisk(t *testing.T, count int) (list servers, urls []string) {
 // failUpgrade suspends the streams and lets them go on.
 func (s *server) failUpgrade() {
 	s.t.Helper()
-	u, _, err := s.JetStream().Suspend(s.t.Context())
+	u, _, err := s.suspend()
 	check(s.t, err)
 	u.Held()
 	u.End(errors.New("the new process has ended"))

@@ -33,7 +33,7 @@ func BenchmarkUpgrade(b *testing.B) {
 		{"single", 1, 0, js.FileStorage},
 		{"cluster", 3, 0, js.FileStorage},
 		{"1GiB-file", 1, 1024, js.FileStorage},
-		{"256MiB-memory", 1, 256, js.MemoryStorage},
+		{"1GiB-memory", 1, 1024, js.MemoryStorage},
 	} {
 		b.Run(tt.name, func(b *testing.B) {
 			sockets, urls := startProcesses(b, tt.servers)
@@ -77,7 +77,7 @@ func startProcesses(b *testing.B, count int) (sockets, urls []string) {
 	for i := range count {
 		dir, url, route := b.TempDir(), freeAddress(), freeAddress()
 		socket, path := filepath.Join(dir, "admin"), filepath.Join(dir, "shoal.conf")
-		config := fmt.Sprintf("server_name: n%d, listen: %q, admin_socket: %q, http: %q, jetstream {store_dir: %q}\n", i, url, socket, freeAddress(), dir)
+		config := fmt.Sprintf("server_name: n%d, listen: %q, admin_socket: %q, http: %q, jetstream {store_dir: %q, max_memory_store: 2G}\n", i, url, socket, freeAddress(), dir)
 		if count > 1 {
 			config += fmt.Sprintf("cluster {name: c, listen: %q, routes: [%s]}\n", route, routes)
 			routes = fmt.Sprintf(`"nats://%s"`, route)

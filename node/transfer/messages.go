@@ -17,6 +17,7 @@ const (
 	kindPorts    = "ports"    // the names of the attached sockets
 	kindDraft    = "draft"    // batches with all connections
 	kindDrafted  = "drafted"  // <
+	kindMemory   = "memory"   // any number of parts of the memory streams
 	kindStreams  = "streams"  // the state of the streams
 	kindChanges  = "changes"  // batches with the changes since the draft
 	kindUpdated  = "updated"  // <

@@ -28,11 +28,11 @@ type Parts struct {
 type Streams struct {
 	// Suspend stops the streams before the pause, and Held returns in the pause what has arrived for them since. Resume
 	// follows if the transfer fails.
-	Suspend func(context.Context) ([]byte, error)
+	Suspend func(ctx context.Context, send func(part []byte) error) ([]byte, error)
 	Held    func() []byte
 	Resume  func()
-	// Prepare and Inherit take these two results in the new process.
-	Prepare, Inherit func([]byte) error
+	// Prepare and Inherit take these two results in the new process. AddMemory takes the parts that precede them.
+	AddMemory, Prepare, Inherit func([]byte) error
 }
 
 // pauseCollector keeps garbage collections out of the pause, until resume is called.

@@ -104,6 +104,9 @@ var errNoSocket = errors.New("invalid state: a socket is missing")
 
 func (r *Receiver) receiveStreams() error {
 	var draft []byte
+	if err := r.conn.ReceiveEach(kindMemory, r.Streams.AddMemory); err != nil {
+		return err
+	}
 	if err := r.receive(kindStreams, &draft); err != nil {
 		return err
 	}

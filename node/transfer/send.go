@@ -134,7 +134,10 @@ func (s *Sender) sendChanges(ctx context.Context) (err error) {
 		await(deadline, func() bool { return c.Ending() == nil || c.Stage() == pubsub.Gone })
 	}
 	stats := s.Broker.Stats()
-	streams, err := s.Streams.Suspend(ctx)
+	streams, err := s.Streams.Suspend(ctx, func(part []byte) error {
+		s.conn.SetDeadline(time.Now().Add(stepTimeout))
+		return cmp.Or(s.conn.Send(kindMemory, part), ctx.Err())
+	})
 	if err != nil {
 		return err
 	}

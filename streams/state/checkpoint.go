@@ -7,8 +7,10 @@ import (
 	"slices"
 )
 
-// checkpoint encodes the replicated state. All chunks must be sealed, or none.
-func (s *State) checkpoint() []byte {
+// checkpoint encodes the replicated state. All chunks must be sealed.
+func (s *State) checkpoint() []byte { return s.encode(putChunk) }
+
+func (s *State) encode(putChunk func([]byte, *chunk) []byte) []byte {
 	b := append(make([]byte, 0, s.checkpointSize+s.checkpointSize/8), version)
 	b = putUints(putInt(b, s.now), s.lastStream, s.lastFile)
 	b = putJumps(b, s.jumps)
@@ -26,7 +28,7 @@ func (s *State) checkpoint() []byte {
 		if cap(b)-len(b) < len(b)/16 { // append would grow in small steps, and copy a large checkpoint many times
 			b = slices.Grow(b, len(b))
 		}
-		b = putStream(b, st)
+		b = putStream(b, st, putChunk)
 	}
 	b = putTransits(b, streams)
 	s.checkpointSize = len(b)
@@ -62,7 +64,7 @@ func restore(checkpoint []byte, archive Archive, readChunk func(*decoder, *State
 	return s, nil
 }
 
-func putStream(b []byte, st *Stream) []byte {
+func putStream(b []byte, st *Stream, putChunk func([]byte, *chunk) []byte) []byte {
 	b = putInt(putBytes(putBytes(putUints(b, st.ID), st.Account), st.rawConfig), st.Created)
 	b = putInt(putInt(putUints(b, st.bytes, st.last, st.ageSeq), st.lastTime), st.ageTime)
 	b = putLen(b, len(st.chunks))
@@ -154,17 +156,28 @@ func (d *decoder) origins() map[string]*uint64 {
 }
 
 func putChunk(b []byte, c *chunk) []byte {
-	if c.file == nil {
-		return putOpenChunk(b, c)
-	}
 	b = putUints(b, c.file.ID, c.first, c.last-c.first, c.subjects, uint64(c.n), uint64(c.head), uint64(c.tableSize))
 	for _, v := range [...]int64{c.firstTime, c.maxTime - c.firstTime, c.weight, c.tableOff, c.dataOff} {
 		b = putInt(b, v)
 	}
+	return putDead(b, c)
+}
+
+func putDead(b []byte, c *chunk) []byte {
 	if b = putBool(b, c.dead != nil); c.dead != nil {
 		b = putUints(b, c.dead[:(c.n+63)/64]...)
 	}
 	return b
+}
+
+func (d *decoder) dead(rows int) (dead *[maxChunkRows / 64]uint64) {
+	if d.bool() {
+		dead = new([maxChunkRows / 64]uint64)
+		for i := range (rows + 63) / 64 {
+			dead[i] = d.uint()
+		}
+	}
+	return dead
 }
 
 func (d *decoder) chunk(s *State) *chunk {
@@ -172,11 +185,7 @@ func (d *decoder) chunk(s *State) *chunk {
 	c.last, c.subjects, c.n = c.first+d.uint(), d.uint(), d.upTo(maxChunkRows)
 	c.head, c.tableSize, c.firstTime = d.upTo(c.n-1), d.upTo(maxChunkRows*maxRowSize), d.int()
 	c.maxTime, c.weight, c.tableOff, c.dataOff = c.firstTime+d.int(), d.int(), d.int(), d.int()
-	if c.live = c.n - c.head; d.bool() {
-		c.dead = new([maxChunkRows / 64]uint64)
-		for i := range (c.n + 63) / 64 {
-			c.dead[i] = d.uint()
-		}
+	if c.live, c.dead = c.n-c.head, d.dead(c.n); c.dead != nil {
 		for i := c.head; i < c.n; i++ {
 			if !c.isLive(i) {
 				c.live--

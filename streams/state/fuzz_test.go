@@ -131,6 +131,16 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
+func describeAll(s *State) string {
+	text := fmt.Sprint(s.Usage("A"))
+	for _, st := range s.Streams() {
+		var b Batch
+		err := st.Read(&b, nil, 0, 0, 0)
+		text += fmt.Sprint(st.State(), b.Msgs, err, st.Subjects(">"), st.ids.queue, st.ttls.heap, st.ConsumerCount())
+	}
+	return text
+}
+
 // FuzzImage checks that no image causes a panic. Its seeds check that a restored state goes on like its original.
 func FuzzImage(f *testing.F) {
 	logs, changes := sampleLogs()
@@ -140,23 +150,35 @@ func FuzzImage(f *testing.F) {
 		s.Apply(entry, new(Output))
 	}
 	for _, log := range logs {
-		s := New(nil)
-		for i, records := range [][]byte{log, changes, nil} {
-			restored, err := RestoreImage(s.Image())
+		for _, first := range [][]byte{nil, changes, AppendDeleteMsg(nil, 1, 2, false), AppendPurge(nil, 1, "", 0, 0)} {
+			s, to := New(nil), new(Copy)
+			s.chunkRows = 3
+			apply(s, log, 0)
+			copier := s.NewCopier()
+			copier.BeginPass()
+			part := copier.Part(nil, 1)
+			if apply(s, first, 0); part == nil {
+				part = []byte{version}
+			} else if rest := copier.Part(nil, 1<<20); rest != nil {
+				part = append(part, rest[1:]...)
+			}
+			f.Add(part, copier.Image())
+			equal(f, to.Add(part), nil)
+			restored, err := to.Finish(copier.Image())
 			equal(f, err, nil)
-			apply(s, records, time.Duration(i)*6*time.Second)
-			apply(restored, records, time.Duration(i)*6*time.Second)
-			equal(f, string(restored.Image()), string(s.Image()))
-			equal(f, restored.Usage("A"), s.Usage("A"))
-			f.Add(s.Image())
+			restored.chunkRows = s.chunkRows
+			for _, after := range []time.Duration{0, 6 * time.Second} {
+				apply(s, changes, after)
+				apply(restored, changes, after)
+				equal(f, describeAll(restored), describeAll(s))
+			}
 		}
 	}
-	f.Fuzz(func(t *testing.T, image []byte) {
-		if s, err := RestoreImage(image); err == nil {
-			for _, st := range s.Streams() {
-				st.State()
-				st.Read(new(Batch), nil, 0, 0, 0)
-			}
+	f.Fuzz(func(t *testing.T, part, image []byte) {
+		var to Copy
+		to.Add(part)
+		if s, err := to.Finish(image); err == nil {
+			describeAll(s)
 			apply(s, changes, time.Minute)
 		}
 	})

@@ -1,11 +1,11 @@
 // Package suspension carries what streams have only in memory to a new process or a new leader.
 //
-//	s := suspension.New(intakes, size) // the old process holds all messages from now on
+//	s := suspension.New(intakes) // the old process holds all messages from now on
 //	draft := state.Draft(image)
 //	held := s.Held() // when no client is read any more
 //	s.End(suspension.ErrReleased) // or any other error, to go on
 //
-//	h, err := suspension.NewHeir(draft) // the new process
+//	h, err := suspension.NewHeir(draft, memory) // the new process
 //	h.Subscribe(broker, log)
 //	err = h.Inherit(held)
 //

@@ -21,9 +21,9 @@ type Heir struct {
 	Intakes map[string]*intake.Intake
 }
 
-// NewHeir decodes a draft, and keeps no reference to it.
-func NewHeir(draft []byte) (*Heir, error) {
-	h := &Heir{Intakes: map[string]*intake.Intake{}}
+// NewHeir decodes a draft, and keeps no reference to it. memory has the parts that were sent ahead.
+func NewHeir(draft []byte, memory *streams.Memory) (*Heir, error) {
+	h := &Heir{Memory: memory, Intakes: map[string]*intake.Intake{}}
 	image, err := parseDraft(draft, &h.State)
 	if err != nil {
 		return nil, fmt.Errorf("read the state of the streams: %w", err)
@@ -31,7 +31,7 @@ func NewHeir(draft []byte) (*Heir, error) {
 	if h.Format > streams.Format {
 		return nil, fmt.Errorf("the store has format %d, and this program reads only format %d; use a newer program", h.Format, streams.Format)
 	}
-	if h.Memory, err = streams.LoadMemory(image); err != nil {
+	if err := memory.Finish(image); err != nil {
 		return nil, err
 	}
 	return h, nil

@@ -71,7 +71,7 @@ func validate(list []Stream) error {
 }
 
 // Draft appends the state, and its size in 8 bytes, to the image of the memory streams. The image is first because it
-// is too large to copy.
+// can be large.
 func (s *State) Draft(image []byte) []byte {
 	state := handover.Marshal(s)
 	return binary.LittleEndian.AppendUint64(append(image, state...), uint64(len(state)))

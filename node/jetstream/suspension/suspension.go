@@ -11,12 +11,8 @@ import (
 	"shoal/node/jetstream/intake"
 )
 
-const (
-	// patience limits a suspension, so that clients get their responses before most of them give up.
-	patience = 4 * time.Second
-	// patiencePerByte adds the time for copying the memory streams.
-	patiencePerByte = 40 * time.Nanosecond
-)
+// patience limits a suspension, so that clients get their responses before most of them give up.
+const patience = 4 * time.Second
 
 // Reasons for the end of a suspension.
 var (
@@ -36,12 +32,11 @@ type Suspension struct {
 	isDecided atomic.Bool // it has given up, or it no longer may
 }
 
-// New makes the intakes hold their messages. memory is the size of the memory streams. The caller releases or closes
-// the intakes after the end.
-func New(intakes map[string]*intake.Intake, memory uint64) *Suspension {
+// New makes the intakes hold their messages. The caller releases or closes them after the end.
+func New(intakes map[string]*intake.Intake) *Suspension {
 	s := &Suspension{intakes: intakes}
 	s.Context, s.end = context.WithCancelCause(context.Background())
-	s.timer = time.AfterFunc(patience+time.Duration(memory)*patiencePerByte, func() { s.GiveUp(errLate) })
+	s.timer = time.AfterFunc(patience, func() { s.GiveUp(errLate) })
 	for _, in := range intakes {
 		in.Hold(func() { s.GiveUp(errFull) })
 	}
