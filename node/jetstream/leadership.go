@@ -23,7 +23,7 @@ type leadership struct {
 	quiesced   map[catalog.Name]int // counts the calls of quiesce that have not resumed
 	unserved   map[string]bool      // the accounts that the log has reported as missing
 	standBys   map[catalog.Name]*standBy
-	isYielding bool // the node begins to serve no replicated stream, because it is about to be upgraded
+	isYielding bool // an upgrade is near, so a replicated stream starts only if its publishes are held here
 }
 
 func (l *leadership) init() {

@@ -199,6 +199,20 @@ func (l *load) add(name string, storage js.StorageType, replicas int) {
 	}
 }
 
+// addCreator creates, uses and deletes a stream again and again.
+func (l *load) addCreator(name string, replicas int) {
+	l.repeat("create "+name, func(ctx context.Context, n int) error {
+		c := l.clients[n%len(l.clients)]
+		if _, err := c.CreateStream(ctx, js.StreamConfig{Name: name, Replicas: replicas, Storage: js.MemoryStorage}); err != nil {
+			return fmt.Errorf("create: %w", err)
+		}
+		if ack, err := c.Publish(ctx, name, nil, js.WithRetryAttempts(0)); err != nil || ack.Sequence != 1 {
+			return fmt.Errorf("publish: got %v, %v", ack, err)
+		}
+		return c.DeleteStream(ctx, name)
+	})
+}
+
 func (l *load) addFetcher(c js.JetStream, stream, id string) {
 	consumer, err := c.CreateConsumer(context.Background(), stream, js.ConsumerConfig{Durable: id, AckWait: time.Hour})
 	check(l.t, err)

@@ -137,7 +137,7 @@ func (c *clustered) acceptStandBy(ctx context.Context, from streams.NodeID, body
 	l := &c.leadership
 	l.with(func() {
 		for _, st := range call.Streams {
-			if a := l.accounts[st.Account]; a != nil && !l.isYielding && ctx.Err() == nil {
+			if a := l.accounts[st.Account]; a != nil && ctx.Err() == nil {
 				c.dropStandBy(st.Name())
 				l.standBys[st.Name()] = &standBy{listener: a.intake.Listen(st.Interest), leader: from, since: time.Now()}
 			}
@@ -213,10 +213,10 @@ func (c *clustered) yield(ctx context.Context) error {
 	l := &c.leadership
 	ctx, stop := context.WithTimeout(ctx, yieldTimeout)
 	defer stop()
+	l.with(func() { l.isYielding = true })
 	if err := c.cluster.Yield(ctx); err != nil {
 		return fmt.Errorf("%w; try again when /healthz succeeds on all servers", err)
 	}
-	l.with(func() { l.isYielding = true })
 	limited, cancel := context.WithTimeout(ctx, standByTimeout) // a leadership may have been on its way here
 	defer cancel()
 	if !poll(limited, func() (isDone bool) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -16,11 +17,14 @@ import (
 
 	"shoal/node"
 	"shoal/node/handover"
+	"shoal/node/pubsub"
+	"shoal/streams"
+	"shoal/streams/api"
 	"shoal/wire/wiretest"
 )
 
 // startOnDisk starts servers with real store directories, whose locks order the two nodes of an upgrade.
-func startOnDisk(t *testing.T, count int) (list servers, urls []string) {
+func startOnDisk(t *testing.T, count int, changes ...func(*node.Options)) (list servers, urls []string) {
 	var seed *server
 	for i := range count {
 		seed = startServer(t, func(o *node.Options) {
@@ -28,6 +32,9 @@ func startOnDisk(t *testing.T, count int) (list servers, urls []string) {
 				inCluster(fmt.Sprint("n", i), seed)(o)
 			}
 			o.JetStream.FS, o.JetStream.StoreDir = nil, t.TempDir()
+			for _, change := range changes {
+				change(o)
+			}
 		})
 		list, urls = append(list, seed), append(urls, seed.ClientURL())
 	}
@@ -107,6 +114,47 @@ func TestStepDownGivesPublishersNoError(t *testing.T) {
 		}
 		l.await()
 	}
+}
+
+func TestStepDownKeepsImportedMessages(t *testing.T) {
+	list, _ := startOnDisk(t, 2, func(o *node.Options) {
+		o.Accounts = []pubsub.AccountOptions{
+			{Name: "A", Imports: []pubsub.Import{{Account: "B", Subject: "x", To: "S.x"}}},
+			{Name: "B", Exports: []pubsub.Export{{Subject: "x"}}},
+		}
+		o.JetStream.Accounts = map[string]api.AccountLimits{"A": api.Unlimited()}
+	})
+	admin, publisher, l := list[0].join("A"), list[1].join("B"), newLoad(t, 200*time.Microsecond)
+	admin.create("S", `,"num_replicas":2`)
+	list[1].Mesh().RoundTrip(t.Context(), "", "")
+	sent := l.repeat("publish", func(context.Context, int) error { return publisher.Publish("x", nil) })
+	for range 4 {
+		admin.call("STREAM.LEADER.STEPDOWN.S", "", `"success":true`)
+		l.await()
+	}
+	l.stop()
+	check(t, publisher.Flush())
+	admin.await("STREAM.INFO.S", fmt.Sprintf(`"messages":%d,`, sent.rounds.Load()))
+	admin.call("STREAM.INFO.S", "", `"num_subjects":1,`)
+}
+
+func TestFailedStepDownRefusesHeldPublishes(t *testing.T) {
+	t.Parallel()
+	list := startCluster(t)
+	c := list[3].join("A")
+	c.create("S", `,"num_replicas":3`)
+	leader, others := list.leaderOf(c, "S")
+	handle := leader.JetStream().Cluster().Stream("A", "S")
+	wiretest.Eventually(t, "the replicas have all entries", func() bool {
+		return !slices.ContainsFunc(handle.Replica().Status().Members, func(m streams.Member) bool { return !m.Current || m.Lag > 0 })
+	})
+	defer others[0].disk.Hang()()
+	admin := leader.join("A")
+	admin.call("STREAM.LEADER.STEPDOWN.S", `{"placement":{"preferred":"`+others[0].Name()+`"}}`)
+	wiretest.Eventually(t, "the leader has tried", func() bool { return !handle.IsLeader() || len(admin.inbox) > 0 })
+	c.store("S.a", "", 1)
+	admin.want("error")
+	c.store("S.a", "", 2)
 }
 
 func TestUpgradeUnderLoad(t *testing.T) {

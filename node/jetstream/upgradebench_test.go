@@ -44,6 +44,7 @@ func BenchmarkUpgrade(b *testing.B) {
 				kind := fmt.Sprint("R", replicas)
 				l.add(kind+"-file", js.FileStorage, replicas)
 				l.add(kind+"-memory", js.MemoryStorage, replicas)
+				l.addCreator(kind, replicas)
 				waits[kind] = nil
 			}
 			l.await()

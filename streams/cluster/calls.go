@@ -18,6 +18,7 @@ const (
 	methodSettle   = "cluster.settle"
 	methodStepDown = "cluster.stepdown"
 	methodUsage    = "cluster.usage"
+	methodYield    = "cluster.yield"
 	methodPause    = "cluster.pause"
 )
 

@@ -124,6 +124,7 @@ func New(o Options) *Cluster {
 	c.handle(methodSettle, serve(c.serveSettle))
 	c.handle(methodStepDown, serve(c.serveStepDown))
 	c.handle(methodUsage, serve(c.serveUsage))
+	c.handle(methodYield, c.serveYield)
 	c.handle(methodPause, c.servePause)
 	c.hub.HandleOpen(methodJoin, serve(c.serveJoin))
 	c.hub.HandleOpen(methodStatus, c.serveStatus)

@@ -95,6 +95,9 @@ func (c *Cluster) successors(r *streams.Replica, only NodeID) (list []streams.Me
 
 // handOver passes the lead to a node, or to the best one if that is 0. The streams pause only after it has caught up.
 func (c *Cluster) handOver(ctx context.Context, r *streams.Replica, to Successor) error {
+	c.upgrade.handOvers.Add(1)
+	defer c.anyChanged.Wake()
+	defer c.upgrade.handOvers.Add(-1)
 	var successor streams.MemberID
 	c.awaitFor(ctx, transferWait, func() bool {
 		list := c.successors(r, to.Node)

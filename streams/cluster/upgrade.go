@@ -17,9 +17,10 @@ const upgradeGrace = 10 * time.Second
 
 // upgrade is this node's part in its own upgrade, and in those of its peers.
 type upgrade struct {
-	yielding atomic.Bool // the node passes on all leaderships
-	paused   atomic.Bool // peers hold back their calls, and expect the links to close
-	calls    sync.Map    // for each node, an *atomic.Int32 with the calls of Cluster.Call that are under way
+	yielding  atomic.Bool  // the node passes on all leaderships
+	paused    atomic.Bool  // peers hold back their calls, and expect the links to close
+	handOvers atomic.Int32 // leaderships on their way to other nodes
+	calls     sync.Map     // for each node, an *atomic.Int32 with the calls of Cluster.Call that are under way
 }
 
 // Standing is what the new process of a node must know of the old one.
@@ -42,6 +43,7 @@ func (c *Cluster) Yield(ctx context.Context) error {
 		return errors.New("the streams of another server pause for its upgrade")
 	}
 	c.upgrade.yielding.Store(true)
+	c.announce(ctx, methodYield)
 	err := c.drainAll(ctx)
 	if err != nil { // the successor may just have been slow
 		err = c.drainAll(ctx)
@@ -50,17 +52,30 @@ func (c *Cluster) Yield(ctx context.Context) error {
 }
 
 // Pause makes the peers hold back their calls of [Cluster.Call] until this process or its successor calls Resume. It
-// returns when they have the responses to the earlier ones. It gives up on a peer that is slow.
+// returns when they have the responses to the earlier ones.
 func (c *Cluster) Pause(ctx context.Context) {
 	c.upgrade.paused.Store(true)
+	c.announce(ctx, methodPause)
+}
+
+// announce publishes the status, and waits until the nodes have acted on it. It gives up on one that is slow.
+func (c *Cluster) announce(ctx context.Context, method string) {
 	c.publishStatus()
 	ctx, cancel := context.WithTimeout(ctx, transferWait)
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, node := range c.Online() {
-		asking.Go(func() { c.hub.Call(ctx, node, methodPause, nil) })
+		asking.Go(func() { c.hub.Call(ctx, node, method, nil) })
 	}
 	asking.Wait()
+}
+
+// serveYield responds when no leadership of this node can go to the caller any more.
+func (c *Cluster) serveYield(ctx context.Context, from NodeID, _ []byte) ([]byte, error) {
+	return nil, c.await(ctx, func() bool {
+		p := c.census().members[from]
+		return p != nil && p.Draining && c.upgrade.handOvers.Load() == 0
+	})
 }
 
 func (c *Cluster) servePause(ctx context.Context, from NodeID, _ []byte) ([]byte, error) {
