@@ -26,7 +26,7 @@ import (
 	"shoal/wire/wiretest"
 )
 
-var record = flag.String("record", "", "record the suspended streams as test data of this `release`")
+var record = flag.Bool("record", false, "record the suspended streams as test data of this release")
 
 const decades = "1000000000000000000"
 
@@ -167,8 +167,8 @@ func TestSuspendedWorkGoesOn(t *testing.T) {
 				if check(t, r.Flush()); len(r.inbox) > 0 {
 					t.Errorf("got %s in addition", r.next())
 				}
-				if data, _ := json.Marshal(sent); *record != "" && storage == "memory" {
-					check(t, os.WriteFile("testdata/suspended/"+*record+".json", data, 0o644))
+				if data, _ := json.Marshal(sent); *record && storage == "memory" {
+					check(t, os.WriteFile("testdata/suspended/"+node.Version+".json", data, 0o644))
 				}
 			})
 		}
@@ -177,8 +177,8 @@ func TestSuspendedWorkGoesOn(t *testing.T) {
 
 func eachRecording(t testing.TB, use func(sent suspended)) {
 	paths, _ := filepath.Glob("testdata/suspended/*.json")
-	if len(paths) == 0 {
-		t.Fatal("there is no recording")
+	if !slices.Contains(paths, "testdata/suspended/"+node.Version+".json") {
+		t.Fatal("this release has no recording; run TestSuspendedWorkGoesOn with -record")
 	}
 	for _, path := range paths {
 		var sent suspended
