@@ -40,8 +40,8 @@ func (c *client) close() {
 // logIn connects with the credentials of r. Afterwards info has the limits of the user's account.
 func (c *client) logIn(r *http.Request) error {
 	o := wire.ConnectOptions{Name: "HTTP API", Protocol: 1}
-	product, _, _ := strings.Cut(fmt.Sprintf("%.40s", r.UserAgent()), " ")
-	o.Lang, o.Version, _ = strings.Cut(product, "/")
+	// Lang stays empty, so that balancing does not move this client: it would not reconnect.
+	o.Version, _, _ = strings.Cut(fmt.Sprintf("%.40s", r.UserAgent()), " ")
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch user, password, basic := r.BasicAuth(); {
 	case basic:

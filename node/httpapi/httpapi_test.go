@@ -84,7 +84,7 @@ func TestMessages(t *testing.T) {
 	s := start(t, node.Options{})
 	lines := s.do("GET /sub/orders.*?count=3&queue=q", "", nil)
 	events := s.do("GET /sub/>?count=1", "", nil, "Accept", "text/event-stream")
-	if all, _ := s.node.Connections(node.ConnectionQuery{}); len(all) != 2 || all[0].IP != "127.0.0.1" {
+	if all, _ := s.node.Connections(node.ConnectionQuery{}); len(all) != 2 || all[0].IP != "127.0.0.1" || all[0].Lang != "" {
 		t.Errorf("connections: %+v", all)
 	}
 	s.want(s.do("POST /pub/orders.new", "", strings.NewReader("a\n<b>")), 200, `{"published":"orders.new","bytes":5}`)
