@@ -211,9 +211,9 @@ func TestScreenshots(t *testing.T) {
 	// The tolerance accepts what another browser may do, but not a missing part.
 	c.open(shots[1])
 	for style, accepted := range map[string]bool{
-		"main { margin-top: 2px; padding-left: 17px }":    true,
-		"#servers td.number { visibility: hidden }": false,
-		"#clients polyline { display: none }":             false,
+		"main { margin-top: 2px; padding-left: 17px }": true,
+		"#servers td.number { visibility: hidden }":    false,
+		"#clients polyline { display: none }":          false,
 	} {
 		must(t, c.page.Evaluate(c.ctx, fmt.Sprintf("(document.adoptedStyleSheets[1] = new CSSStyleSheet()).replaceSync(%q)", style), nil))
 		n := changed(t, c.take(t.TempDir()+"/altered.png"), shots[1].name)
