@@ -85,6 +85,9 @@ func unescapeRepeat(text string) (data []byte, rest string, err error) {
 		if once, rest, err = unescapeUntil(body, `\}`, i); err != nil {
 			return nil, "", err
 		}
+		if !strings.Contains(body[:len(body)-len(rest)], `\#`) {
+			return bytes.Repeat(once, count), rest, nil
+		}
 		data = append(data, once...)
 	}
 	return data, rest, nil
