@@ -10,6 +10,8 @@ var notRun = []struct {
 }{
 	{where{"service.md", "## Runbooks"}, "TestRunbooks in compat/deploy runs it, with a simulated systemd"},
 	{where{"security.md", "## A hardened server"}, "TestHardenedServer in compat/deploy runs it"},
+	{where{"install.md", "apt install"}, "needs a release, which takes minutes to build; scripts/test-release installs its package"},
+	{where{"install.md", "tar "}, "needs a release, which takes minutes to build"},
 	{where{"", "systemctl "}, "needs systemd"},
 	{where{"", "docker "}, "needs Docker"},
 	{where{"", "kubectl "}, "needs Kubernetes"},
@@ -73,6 +75,7 @@ var rules = []rule{
 	{where: where{"configuration.md", "shoal -c shoal.conf"}, status: 1,
 		before: []string{`$ printf '\n\nmax_paylod: 1MB\n\n\n\n\n\nmqtt { port: 1883 }\n' >shoal.conf`}},
 
+	{where: where{"install.md", "shoal pub"}, before: []string{"$ shoal"}},
 	{where: where{"", "curl -N"}, silent: true},
 
 	{where: where{"migration.md", "shoal stream import"}, before: []string{"b$ nats-server -js", withOrders}, input: "\n"},
