@@ -71,10 +71,10 @@ func (w *crowd) startScript() (io.WriteCloser, error) {
 	return in, nil
 }
 
-// connect opens client i, or replaces it if it uses nats.go.
+// connect opens client i, or replaces it.
 func (w *crowd) connect(i int) (err error) {
 	var urls []string
-	web := w.rand.IntN(10) == 0
+	web := i%10 == 0
 	for _, s := range w.cluster.servers {
 		urls = append(urls, s.URL())
 		if web {

@@ -57,12 +57,10 @@ func (t *trial) restartAndRest(ctx context.Context, c *cluster) error {
 
 	fmt.Printf("For %v, 0.2 %% of the clients come and go each second\n", t.rest)
 	for end := time.Now().Add(t.rest); time.Now().Before(end) && ctx.Err() == nil; {
-		if i := w.rand.IntN(t.clients); w.conns[i] != nil {
-			if err := w.connect(i); err != nil {
-				return err
-			}
-			sleep(ctx, 500*time.Second/time.Duration(t.clients))
+		if err := w.connect(w.rand.IntN(t.clients)); err != nil {
+			return err
 		}
+		sleep(ctx, 500*time.Second/time.Duration(t.clients))
 	}
 	moves, _, _ = w.takeMoves()
 	t.report("moves at rest", float64(moves), 0)

@@ -135,6 +135,7 @@ func TestRefusals(t *testing.T) {
 		{"expired", func(g *gate) { g.senders[""].announced = time.Now().Add(-refusalTime) }, false},
 		{"used up", func(g *gate) { g.AdmitAddress(script.IP, false); g.update(&notice{Refuse: refuse}, time.Now()) }, false},
 		{"new clients come from there", func(g *gate) { g.AdmitClient(1, script) }, false},
+		{"also over WebSocket", func(g *gate) { g.AdmitClient(1, clients.Traits{IP: script.IP, WebSocket: true}) }, false},
 	} {
 		g := &gate{senders: map[string]*expectation{}, fresh: map[key]time.Time{}}
 		g.update(&notice{Refuse: refuse, First: true}, time.Now().Add(time.Minute))

@@ -15,7 +15,7 @@ const (
 	refusalTime = time.Second
 	// quietTime is how long a server turns away nothing that looks like a new client. The next such connection
 	// could be new as well, and libraries do not retry their first connection.
-	quietTime = 10 * time.Second
+	quietTime = 30 * time.Second
 	// maxFresh limits the keys of new clients that the gate remembers.
 	maxFresh = 1 << 16
 )
@@ -90,7 +90,7 @@ func (g *gate) AdmitAddress(ip string, webSocket bool) bool {
 
 // AdmitClient implements [clients.Gate].
 func (g *gate) AdmitClient(id uint64, t clients.Traits) bool {
-	k, address, now := keyOf(t), addressKey(t.IP, t.WebSocket), time.Now()
+	k, tcp, web, now := keyOf(t), addressKey(t.IP, false), addressKey(t.IP, true), time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.takeRefusal(k, now) {
@@ -109,7 +109,7 @@ func (g *gate) AdmitClient(id uint64, t clients.Traits) bool {
 		from.arrived = append(from.arrived, k)
 		g.memory.spare(id, now, from == g.senders[g.self])
 	case len(g.fresh) < maxFresh:
-		g.fresh[k], g.fresh[address] = now, now
+		g.fresh[k], g.fresh[tcp], g.fresh[web] = now, now, now
 	default:
 		g.overflow = now
 	}
