@@ -216,25 +216,30 @@ func (l *load) addCreator(name string, replicas int) {
 func (l *load) addFetcher(c js.JetStream, stream, id string) {
 	consumer, err := c.CreateConsumer(context.Background(), stream, js.ConsumerConfig{Durable: id, AckWait: time.Hour})
 	check(l.t, err)
+	// Fetch would give up on a request without an error, and so hide one that is lost.
+	inbox, err := c.Conn().SubscribeSync(nats.NewInbox())
+	check(l.t, err)
 	var seq uint64
-	l.repeat("fetch "+id, func(ctx context.Context, _ int) error {
-		batch, err := consumer.Fetch(64, js.FetchMaxWait(10*l.interval))
-		if err != nil {
-			return err
-		}
-		var last js.Msg
-		for last = range batch.Messages() {
-			seq++
-			if meta, _ := last.Metadata(); meta.Sequence != (js.SequencePair{Consumer: seq, Stream: seq}) {
-				return fmt.Errorf("got %+v, want sequence %d", meta, seq)
+	l.repeat("fetch "+id, func(context.Context, int) error {
+		const batch = 64
+		request := fmt.Appendf(nil, `{"batch":%d,"expires":%d}`, batch, 4*l.interval)
+		err := c.Conn().PublishRequest("$JS.API.CONSUMER.MSG.NEXT."+stream+"."+id, inbox.Subject, request)
+		for i := 0; i < batch && err == nil; i++ {
+			var m *nats.Msg
+			if m, err = inbox.NextMsg(wiretest.Timeout); err != nil || m.Header.Get("Status") == "408" {
+				break
 			}
-			last.Ack()
+			seq++
+			if meta, _ := m.Metadata(); meta == nil || meta.Sequence != (nats.SequencePair{Consumer: seq, Stream: seq}) {
+				return fmt.Errorf("got %s %v, want sequence %d", m.Reply, m.Header, seq)
+			}
+			if i == 0 {
+				err = m.AckSync(nats.AckWait(wiretest.Timeout))
+			} else {
+				err = m.Ack()
+			}
 		}
-		if batch.Error() == nil && last != nil {
-			_, err = c.Conn().Request(last.Reply(), nil, wiretest.Timeout)
-			return err
-		}
-		return batch.Error()
+		return err
 	})
 	l.checks = append(l.checks, func() {
 		if info, err := consumer.Info(context.Background()); err != nil || info.AckFloor.Stream != seq {

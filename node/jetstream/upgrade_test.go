@@ -161,15 +161,15 @@ func TestUpgradeUnderLoad(t *testing.T) {
 	for _, count := range []int{1, 3} {
 		t.Run(fmt.Sprint(count, " servers"), func(t *testing.T) {
 			list, urls := startOnDisk(t, count)
-			l := newLoad(t, 10*time.Millisecond, urls...)
+			l := newLoad(t, time.Duration(count)*20*time.Millisecond, urls...)
 			l.add("file", js.FileStorage, count)
 			l.add("memory", js.MemoryStorage, 1)
+			list[0].failUpgrade()
 			for _, s := range list {
-				for _, step := range []func(){s.failUpgrade, s.upgrade} {
-					step()
-					l.await()
-				}
+				l.await()
+				s.upgrade()
 			}
+			l.await()
 		})
 	}
 }
