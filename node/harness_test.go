@@ -194,8 +194,9 @@ func hasInterest(n *Node, account, subject string) bool {
 
 // pendingReplies returns the responses that services still have to send to other accounts.
 func pendingReplies(n *Node) (all []replies.Reply) {
-	for _, a := range n.broker.Snapshot(new(pubsub.Stats)).Accounts {
-		all = append(all, a.Replies...)
+	defer n.broker.StopTracking()
+	for _, a := range n.broker.ReplyChanges() {
+		all = append(all, a.Open...)
 	}
 	return all
 }

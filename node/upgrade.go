@@ -16,6 +16,9 @@ type (
 	HandOverResult  = transfer.Result
 )
 
+// ErrTooBusy is returned by [Node.HandOver] if the node cannot stop its connections in time.
+var ErrTooBusy = transfer.ErrBusy
+
 // Identity is what a new process needs to be the same server.
 type Identity struct {
 	ID    string    `state:"1"`

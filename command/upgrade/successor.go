@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"shoal/node"
 	"shoal/node/handover"
 )
 
@@ -134,6 +135,8 @@ func (s *Successor) explain(cause error, end, line string) error {
 	switch {
 	case errors.Is(cause, context.Canceled):
 		return errors.New("the upgrade was interrupted")
+	case errors.Is(cause, node.ErrTooBusy):
+		return errors.New("the server is too busy to pause, try again")
 	case errors.As(cause, &refusal):
 		return fmt.Errorf("%s cannot take over: %w", s.File, refusal)
 	case strings.HasPrefix(line, "shoal: "+strings.TrimSuffix(successorFlag, "=")):

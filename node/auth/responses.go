@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -25,6 +26,8 @@ type Responses struct {
 	// open.
 	order []*response
 	bytes int // total size of the entries in order
+	// changed has the subjects for the next call of Changes. It is nil before the first call.
+	changed map[string]struct{}
 }
 
 // response is a reply subject with the number of responses that are still allowed.
@@ -53,6 +56,7 @@ func (r *Responses) Track(reply string, now time.Time) {
 
 func (r *Responses) add(p *response, now time.Time) {
 	r.open[p.subject] = p
+	r.markChanged(p.subject)
 	r.order = append(r.order, p)
 	r.bytes += p.size()
 	r.prune(now)
@@ -67,12 +71,13 @@ func (r *Responses) Use(subject string, now time.Time) bool {
 		return false
 	}
 	if r.expired(p, now) {
-		delete(r.open, subject)
+		r.close(subject)
 		return false
 	}
 	if r.rule.Max > 0 {
+		r.markChanged(subject)
 		if p.left--; p.left == 0 {
-			delete(r.open, subject)
+			r.close(subject)
 		}
 	}
 	return true
@@ -86,7 +91,7 @@ func (r *Responses) prune(now time.Time) {
 			break
 		}
 		if r.open[p.subject] == p {
-			delete(r.open, p.subject)
+			r.close(p.subject)
 		}
 		r.order[0] = nil
 		r.order = r.order[1:]
@@ -113,18 +118,60 @@ func (r *Responses) expired(p *response, now time.Time) bool {
 
 func (p *response) size() int { return len(p.subject) + responseOverhead }
 
-// Each calls f for every open reply subject, the oldest first, with the number of responses left. f must not use r.
-func (r *Responses) Each(f func(reply string, left int, expires time.Time)) {
+func (r *Responses) close(subject string) {
+	delete(r.open, subject)
+	r.markChanged(subject)
+}
+
+func (r *Responses) markChanged(subject string) {
+	if r.changed != nil {
+		r.changed[subject] = struct{}{}
+	}
+}
+
+// Changes calls f for each open reply subject that is new or was used since the last call, the oldest first, and
+// returns those that have ended. At the first call all are new. f must not use r. [Responses.StopTracking] must follow.
+func (r *Responses) Changes(f func(reply string, left int, expires time.Time)) (ended []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, p := range r.order {
+	list := r.order
+	if r.changed != nil {
+		list = nil
+		for subject := range r.changed {
+			if p := r.open[subject]; p != nil {
+				list = append(list, p)
+			} else {
+				ended = append(ended, subject)
+			}
+		}
+		slices.SortFunc(list, func(a, b *response) int { return a.expires.Compare(b.expires) })
+	}
+	for _, p := range list {
 		if r.open[p.subject] == p {
 			f(p.subject, p.left, p.expires)
 		}
 	}
+	r.changed = make(map[string]struct{})
+	return ended
 }
 
-// Restore opens a reply subject that [Responses.Each] has reported. If the old rule had no maximum, that of r applies.
+// StopTracking makes the next call of Changes a first one.
+func (r *Responses) StopTracking() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.changed = nil
+}
+
+// End closes the reply subjects that [Responses.Changes] has returned.
+func (r *Responses) End(replies []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, subject := range replies {
+		r.close(subject)
+	}
+}
+
+// Restore opens a reply subject that [Responses.Changes] has reported. If the old rule had no maximum, that of r applies.
 func (r *Responses) Restore(reply string, left int, expires, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

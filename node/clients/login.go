@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -120,7 +121,8 @@ func (c *client) applyIdentity(opts *Options, id *auth.Identity) (done bool, err
 func (c *client) identify(opts *Options) (id *auth.Identity, err error) {
 	credentials := c.credentials()
 	if a := c.authenticator(opts); a != nil {
-		if id, err = c.authenticate(a, credentials); err != nil {
+		stop := c.Rest(func() { id, err = c.authenticate(a, credentials) })
+		if err := cmp.Or(stop, err); err != nil {
 			return nil, err
 		}
 	}

@@ -79,7 +79,11 @@ func (r *route) authenticate(o *wire.ConnectOptions) error {
 	if o.ShoalProof == "" && r.mesh.options().Cluster.isHashed() {
 		cost = auth.CostHash
 	}
-	hold, err := attempt.Try(cost, func() error { return r.checkCredentials(o) })
+	var hold time.Duration
+	var err error
+	if stop := r.Rest(func() { hold, err = attempt.Try(cost, func() error { return r.checkCredentials(o) }) }); stop != nil {
+		return stop
+	}
 	if err != nil {
 		return refusedLogin(err, hold)
 	}

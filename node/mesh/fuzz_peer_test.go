@@ -121,12 +121,10 @@ func runPeerInput(t *testing.T, input, choices []byte) {
 	}
 	publish()
 	owed := "none"
-	for _, a := range m.broker.Snapshot(new(pubsub.Stats)).Accounts {
-		if len(a.Replies) > 0 {
-			owed = a.Replies[0].Subject
-			break
-		}
+	if all := m.broker.ReplyChanges(); len(all) > 0 {
+		owed = all[0].Open[0].Subject
 	}
+	m.broker.StopTracking()
 	if len(choices) > 1000 {
 		choices = choices[:1000] // limits the run time
 	}

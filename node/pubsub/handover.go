@@ -34,6 +34,20 @@ func (c *Session) Establish() error {
 	return c.Pass()
 }
 
+// Rest runs a slow function, such as a password check, for which an upgrade does not wait. Only the reader may
+// call it, and f must not use the session's input. If the session moves meanwhile, Rest returns an error, and the new
+// process repeats the operation.
+func (c *Session) Rest(f func()) error {
+	if c.Stage() != Established || c.draining {
+		f()
+		return nil
+	}
+	if c.active != nil {
+c.finish(c.active)
+}
+return c.Conn.Rest(f)
+}
+
 // Handler returns the layer above the session.
 func (c *Session) Handler() Handler { return c.handler }
 
@@ -56,6 +70,39 @@ func (b *Broker) Sessions() []*Session { return b.sessions.all() }
 // Interest returns the table of what the broker announces to its peers.
 func (b *Broker) Interest() *interest.Table { return &b.interest }
 
+// ReplyChanges returns how the open requests between accounts have changed since the last call. The first call returns
+// all of them. [Broker.StopTracking] must follow.
+func (b *Broker) ReplyChanges() (all []snapshot.Replies) {
+	for name, a := range b.accounts.all() {
+		if open, ended := a.replies.Changes(); len(open)+len(ended) > 0 {
+			all = append(all, snapshot.Replies{Account: name, Prefix: a.replies.Prefix(), Open: open, Ended: ended})
+		}
+	}
+	return all
+}
+
+// StopTracking stops recording the changes of replies and interest.
+func (b *Broker) StopTracking() {
+	b.interest.StopTracking()
+	for _, a := range b.accounts.all() {
+		a.replies.StopTracking()
+	}
+}
+
+// RestoreReplies applies the [Broker.ReplyChanges] of another broker.
+func (b *Broker) RestoreReplies(all []snapshot.Replies) error {
+	for _, v := range all {
+		if err := v.Validate(); err != nil {
+			return err
+		}
+		for _, r := range v.Open {
+			b.accounts.getOrCreate(r.Account)
+		}
+		b.accounts.getOrCreate(v.Account).replies.Restore(v.Prefix, v.Open, v.Ended)
+	}
+	return nil
+}
+
 // Snapshot describes a frozen broker. The histograms come from stats, because they take long to add up.
 func (b *Broker) Snapshot(stats *Stats) *snapshot.Broker {
 	s := &snapshot.Broker{Slow: b.slowConsumers.load(), Stale: b.staleConnections.load(), Panicked: b.panics.load()}
@@ -64,7 +111,7 @@ func (b *Broker) Snapshot(stats *Stats) *snapshot.Broker {
 	for name, a := range b.accounts.all() {
 		s.Accounts = append(s.Accounts, snapshot.Account{
 			Name: name, Closed: closed[a], Routed: a.routed.Load(), SlowConsumers: a.slowConsumers.Load(),
-			ReplyPrefix: a.replies.Prefix(), Replies: a.replies.All(),
+			ReplyPrefix: a.replies.Prefix(),
 		})
 	}
 	return s
@@ -82,7 +129,7 @@ func (b *Broker) Restore(s *snapshot.Broker) error {
 		closed[a] = &counters.Totals{Traffic: v.Closed}
 		a.routed.Take(&v.Routed)
 		a.slowConsumers.Store(v.SlowConsumers)
-		a.replies.Restore(v.ReplyPrefix, v.Replies)
+		a.replies.Restore(v.ReplyPrefix, nil, nil)
 		a.index.Invalidate(">") // publishers cache whether a subject has the reply prefix
 	}
 	b.sessions.restore(s, closed)

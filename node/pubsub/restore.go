@@ -85,10 +85,10 @@ func (c *Session) Apply(s *snapshot.Changes) {
 	for i := range s.Subscriptions {
 		c.restoreSubscription(&s.Subscriptions[i])
 	}
-	if c.responses.Load() != nil {
-		c.client.setRules(c.rules.Load())
+	if r := c.responses.Load(); r != nil {
+		r.End(s.EndedResponses)
 		for _, v := range s.Responses {
-			c.responses.Load().Restore(v.Subject, v.Left, v.Expires, time.Now())
+			r.Restore(v.Subject, v.Left, v.Expires, time.Now())
 		}
 	}
 }

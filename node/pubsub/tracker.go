@@ -49,7 +49,12 @@ func (t trackedSubscription) numbers() snapshot.Subscription {
 func (c *Session) Track() *Tracker { return &Tracker{session: c, revision: c.revision.Load()} }
 
 // Stop ends the tracking.
-func (t *Tracker) Stop() { t.session.subs.stopTracking() }
+func (t *Tracker) Stop() {
+	t.session.subs.stopTracking()
+	if r := t.session.responses.Load(); r != nil {
+		r.StopTracking()
+	}
+}
 
 // Revise is called by the [Handler] after it has changed its own part of the session's state.
 func (c *Session) Revise() { c.revision.Add(1) }
@@ -90,7 +95,7 @@ func (t *Tracker) Changes(always bool) (changes snapshot.Changes, changed bool) 
 	}
 	t.subs = kept
 	if r := c.responses.Load(); r != nil {
-		r.Each(func(reply string, left int, expires time.Time) {
+		changes.EndedResponses = r.Changes(func(reply string, left int, expires time.Time) {
 			changes.Responses = append(changes.Responses, snapshot.Response{Subject: reply, Left: left, Expires: expires})
 		})
 	}

@@ -71,6 +71,8 @@ func (f *finisher) sendBacklogs() {
 	size := 0
 	for _, c := range waiting {
 		backlog, n := f.backlogs.Encode(&c.Conn)
+		backlog.Unread, f.offers[c].unread = f.offers[c].unread, nil
+		n += len(backlog.Unread)
 		if size += n; size > maxBatchBytes {
 			f.rest.SetDeadline(time.Now().Add(stepTimeout))
 			f.w.flush()
@@ -133,6 +135,6 @@ func (f *finisher) empty() {
 	}
 	f.offers = nil
 	f.Broker.Engine.Retire()
-	f.Broker.Interest().StopTracking()
+	f.Broker.StopTracking()
 	f.Broker.Interest().SetPaused(false) // no route is left, so this only frees the entries
 }

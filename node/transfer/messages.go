@@ -41,6 +41,8 @@ const (
 const (
 	// maxBatchConnections and maxBatchBytes limit a batch, so that both processes work at the same time.
 	maxBatchConnections, maxBatchBytes = 128, 256 << 10
+	// After maxUnreadInPause unread bytes, only those of at most smallUnread go over in the pause.
+	maxUnreadInPause, smallUnread = 1 << 20, 512
 	// stepTimeout limits a step during which everything is served.
 	stepTimeout = 30 * time.Second
 )
@@ -51,12 +53,31 @@ type batch struct {
 	Gone        []uint64                `state:"1"`
 	Connections []connection            `state:"2"`
 	Interest    []interest.Announcement `state:"3"`
+	Replies     []snapshot.Replies      `state:"8"`
 	// Last ends the round.
 	Last bool `state:"4"`
 	// Only kindRest has the remaining fields.
 	Backlogs []transport.Backlog  `state:"5"`
 	Closed   []clients.Connection `state:"6"`
 	System   []sysclient.Held     `state:"7"`
+}
+
+// changes counts the subscriptions and replies in the batch.
+func (b *batch) changes() int {
+	n := len(b.Interest)
+	for i := range b.Connections {
+		c := &b.Connections[i].Changes
+		n += len(c.Ended) + len(c.Responses) + len(c.EndedResponses)
+		for _, s := range c.Subscriptions {
+			if s.Subject != "" { // new numbers alone take no time
+				n++
+			}
+		}
+	}
+	for _, r := range b.Replies {
+		n += len(r.Open) + len(r.Ended)
+	}
+	return n
 }
 
 // connection describes a client or a route.
@@ -66,6 +87,8 @@ type connection struct {
 	Origin *origin `state:"2"`
 	// HasBacklog says that nothing may be written before the backlog has arrived.
 	HasBacklog bool `state:"3"`
+	// UnreadFollows says that the backlog has the unread bytes, so nothing may be read before it either.
+	UnreadFollows bool `state:"4"`
 }
 
 // origin is the part of a connection that seldom changes. It has either Client or Route.

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"cmp"
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -19,6 +20,7 @@ type offer struct {
 	tracker  *pubsub.Tracker
 	relay    *transport.Relay // nil if the new process has the socket itself
 	backlog  int              // the bytes that the new process waits for
+	unread   []byte           // goes with the backlog
 	disowned bool
 }
 
@@ -41,10 +43,15 @@ type batchWriter struct {
 	conn    *handover.Conn
 	kind    string
 	sockets []syscall.Conn
+	unread  int          // the unread bytes in all batches
+	sending func(*batch) // may be nil
 	err     error
 }
 
 func (w *batchWriter) flush() {
+	if w.sending != nil {
+		w.sending(&w.batch)
+	}
 	if w.err == nil {
 		w.err = w.conn.Send(w.kind, &w.batch, w.sockets...)
 	}
@@ -56,7 +63,7 @@ func (w *batchWriter) flush() {
 
 // sendRound sends what has changed about the sessions and the announced interest.
 func (s *Sender) sendRound(kind string, sessions []*pubsub.Session) error {
-	w := &batchWriter{conn: s.conn, kind: kind}
+	w := &batchWriter{conn: s.conn, kind: kind, sending: s.extendDeadline}
 	for c := range s.offers {
 		if !isOpen(c) {
 			s.withdraw(c)
@@ -69,7 +76,7 @@ func (s *Sender) sendRound(kind string, sessions []*pubsub.Session) error {
 	for _, c := range sessions {
 		s.describe(w, c, kind == kindFinal)
 	}
-	w.Interest, w.Last = s.Broker.Interest().Changes(), true
+	w.Interest, w.Replies, w.Last = s.Broker.Interest().Changes(), s.Broker.ReplyChanges(), true
 	w.flush()
 	return w.err
 }
@@ -100,7 +107,13 @@ func (s *Sender) describe(w *batchWriter, c *pubsub.Session, frozen bool) {
 		if o.backlog = v.Changes.Pending; c.Ending() != nil {
 			o.backlog++ // it may have been cut just now, and the new process has to learn that bytes are lost
 		}
-		v.Changes.Unread, v.HasBacklog = c.Unread(), o.backlog > 0
+		unread := c.Unread()
+		if v.UnreadFollows = w.kind == kindFinal && len(unread) > max(smallUnread, maxUnreadInPause-w.unread); v.UnreadFollows {
+			o.unread, o.backlog = unread, o.backlog+len(unread)
+		} else {
+			v.Changes.Unread, w.unread = unread, w.unread+len(unread)
+		}
+		v.HasBacklog = o.backlog > 0
 	}
 	if w.Connections = append(w.Connections, v); len(w.Connections) == maxBatchConnections {
 		w.flush()
@@ -125,6 +138,10 @@ func (s *Sender) newOffer(w *batchWriter, c *pubsub.Session, frozen bool) (*offe
 		}
 	} else {
 		theirs, err = c.CopySocket()
+	}
+	if errors.Is(err, syscall.EMFILE) && len(w.sockets) > 0 {
+		w.flush() // closes the copies
+		return s.newOffer(w, c, frozen)
 	}
 	if err != nil {
 		if isOpen(c) {

@@ -123,7 +123,7 @@ func (r *Receiver) receiveRound(kind string) error {
 		b := batch{Connections: make([]connection, 0, maxBatchConnections)}
 		files, err := r.conn.Receive(kind, &b)
 		if err == nil {
-			err = r.apply(&b, files)
+			err = cmp.Or(r.apply(&b, files), r.Broker.RestoreReplies(b.Replies))
 		}
 		if err != nil {
 			return err
@@ -146,7 +146,7 @@ func (r *Receiver) apply(b *batch, files []*os.File) error {
 		id, err := v.Changes.ID, v.Changes.Validate()
 		switch c := r.sessions[id]; {
 		case err != nil:
-		case (c == nil) == (v.Origin == nil):
+		case (c == nil) == (v.Origin == nil), c != nil && !r.Broker.Engine.IsFrozen():
 			err = errors.New("invalid state: it is unknown, or described twice")
 		case c != nil:
 			c.Apply(&v.Changes)
@@ -160,6 +160,9 @@ func (r *Receiver) apply(b *batch, files []*os.File) error {
 		}
 		if v.HasBacklog {
 			r.waiting[r.sessions[id]] = true
+			if v.UnreadFollows && r.Broker.Engine.IsFrozen() {
+				r.sessions[id].ExpectUnread()
+			}
 		}
 	}
 	return nil

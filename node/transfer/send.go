@@ -17,6 +17,9 @@ import (
 const (
 	// The pause lasts at most basePause, and pausePerConnection for each connection.
 	basePause, pausePerConnection = 100 * time.Millisecond, 20 * time.Microsecond
+	// timePerChange prolongs a step for each subscription or reply that begins or ends in it. Without it, one client
+	// with very many of those could make every upgrade fail.
+	timePerChange = 20 * time.Microsecond
 	// Suspended streams wait for the new process for streamsTimeout, and a second for each streamsRate bytes.
 	streamsTimeout, streamsRate = 2 * time.Second, 16 << 20
 	// closingTimeout limits the wait for clients that are being sent away.
@@ -24,6 +27,9 @@ const (
 	// responseTimeout limits how long the pause waits for responses to peers.
 	responseTimeout = 2 * time.Millisecond
 )
+
+// ErrBusy reports that the old process could not stop its connections in time.
+var ErrBusy = fmt.Errorf("the server is too busy to pause: %w", os.ErrDeadlineExceeded)
 
 // Options control [Send].
 type Options struct {
@@ -50,6 +56,8 @@ type Sender struct {
 	term     term // of new relays
 	draining bool
 	offers   map[*pubsub.Session]*offer
+	canceled func() error
+	deadline time.Time // of the current step
 	paused   time.Time
 	result   Result
 	serving  chan struct{} // closed by AwaitServing
@@ -63,6 +71,7 @@ func Send(ctx context.Context, conn *handover.Conn, p Parts, relayTime time.Dura
 	now := time.Now()
 	s := &Sender{Parts: p, conn: conn, term: term{now, now.Add(relayTime)}, draining: draining,
 		offers: make(map[*pubsub.Session]*offer), serving: make(chan struct{})}
+	s.canceled = ctx.Err
 	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })()
 	defer conn.SetDeadline(time.Time{})
 	s.Relays.paused.Store(true)
@@ -77,8 +86,21 @@ func Send(ctx context.Context, conn *handover.Conn, p Parts, relayTime time.Dura
 	return s, nil
 }
 
+// setDeadline limits the current step, without undoing a cancellation.
+func (s *Sender) setDeadline(t time.Time) {
+	s.deadline = t
+	if s.conn.SetDeadline(t); s.canceled() != nil {
+		s.conn.SetDeadline(time.Unix(1, 0))
+	}
+}
+
+// extendDeadline gives the current step the time for a batch.
+func (s *Sender) extendDeadline(b *batch) {
+	s.setDeadline(s.deadline.Add(time.Duration(b.changes()) * timePerChange))
+}
+
 func (s *Sender) sendDraft() error {
-	s.conn.SetDeadline(time.Now().Add(stepTimeout))
+	s.setDeadline(time.Now().Add(stepTimeout))
 	_, err := s.conn.Receive(kindKey, &s.key)
 	if err == nil {
 		err = s.sendPorts()
@@ -147,7 +169,7 @@ func (s *Sender) sendChanges(ctx context.Context) (err error) {
 		}
 	}()
 	timeout := streamsTimeout + time.Duration(len(streams)/streamsRate)*time.Second + s.maxPause()
-	s.conn.SetDeadline(time.Now().Add(timeout))
+	s.setDeadline(time.Now().Add(timeout))
 	if err = s.conn.Forward(handover.Message{Kind: kindStreams, Body: streams}); err == nil {
 		defer pauseCollector()()
 		err = s.sendRound(kindChanges, s.established())
@@ -171,10 +193,10 @@ func (s *Sender) sendFinal(stats *pubsub.Stats) error {
 	s.paused = time.Now()
 	timeout := s.maxPause()
 	deadline := s.paused.Add(timeout)
-	s.conn.SetDeadline(deadline)
+	s.setDeadline(deadline)
 	frozen, ok := s.freeze(deadline)
 	if !ok {
-		return fmt.Errorf("the server is too busy to pause within %v, try again: %w", timeout.Round(time.Millisecond), os.ErrDeadlineExceeded)
+		return ErrBusy
 	}
 	err := s.sendRound(kindFinal, frozen)
 	if err == nil {
@@ -224,7 +246,7 @@ func (s *Sender) rollBack() {
 	for c := range s.offers {
 		s.withdraw(c)
 	}
-	s.Broker.Interest().StopTracking()
+	s.Broker.StopTracking()
 	s.Relays.paused.Store(false)
 	if s.rest != nil {
 		s.rest.Close()

@@ -8,6 +8,8 @@ type Backlog struct {
 	Pieces []BacklogPiece `state:"2"`
 	// Lost is set if the old process has dropped the bytes.
 	Lost bool `state:"3"`
+	// Unread is the input that was too large for the pause. See [Conn.ExpectUnread].
+	Unread []byte `state:"4"`
 }
 
 // BacklogPiece has either bytes, or the number of an earlier piece with bytes, counted from 1. A message that waits
@@ -68,6 +70,11 @@ func (d *BacklogDecoder) Decode(c *Conn, b *Backlog) {
 		c.cutSlow(ReasonSlowPending, 0, errors.New("its backlog was lost in an upgrade"))
 	}
 	c.resumeWith(pieces)
+	if due, ok := c.engine.gate.unreadDue.Load(c); ok {
+		c.in.preload(b.Unread)
+		c.engine.gate.unreadDue.Delete(c)
+		close(due.(chan struct{}))
+	}
 }
 
 // Close frees the pieces that no connection needs any more.

@@ -79,7 +79,7 @@ func (c *Conn) ReadRest(consume func() error) (err error) {
 	var waited, took time.Duration
 	for total := 0; err == nil && waited < maxRestWait && total < maxRestBytes && c.engine.hasTimeToRead(); waited += took {
 		before := len(c.in.unread())
-		took, err = c.readBriefly()
+		took, err = c.readBriefly(c.in.fill)
 		total += len(c.in.unread()) - before
 		if err == nil {
 			err = consume()

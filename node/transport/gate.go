@@ -18,6 +18,8 @@ var errFrozen = errors.New("transport: the engine is frozen")
 // looks at frozen. So a reader that is seen resting while frozen is set does no more work.
 type gate struct {
 	frozen atomic.Bool
+	// unreadDue maps a *Conn to a channel that signals its unread bytes. A field would enlarge every connection.
+	unreadDue sync.Map
 
 	mu      sync.Mutex // guards retired and the changes of frozen
 	changed sync.Cond
@@ -74,6 +76,13 @@ func (c *Conn) Pass() error {
 		}
 	}
 	return nil
+}
+
+// Rest marks the reader as resting while it runs f, and then calls Pass.
+func (c *Conn) Rest(f func()) error {
+	c.resting.Store(true)
+	f()
+	return c.Pass()
 }
 
 func (c *Conn) awaitThaw() error {

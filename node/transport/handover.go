@@ -63,7 +63,7 @@ func (c *Conn) FinishReading() {
 	if r := c.relay.Load(); r != nil {
 		c.engine.Goroutines.Go(r.copyInput) // a new goroutine has a small stack
 	} else {
-		c.in.release()
+		c.in = inbound{pool: c.in.pool} // the buffer stays out of the pool, because a backlog may still need it
 	}
 }
 
@@ -106,6 +106,13 @@ func (c *Conn) Update(s *State, unread []byte) {
 	}
 }
 
+// ExpectUnread makes the reader of a restored connection wait for a [Backlog] with the unread bytes. The engine must be
+// frozen, and the reader must not have had its turn.
+func (c *Conn) ExpectUnread() {
+	c.engine.gate.unreadDue.Store(c, make(chan struct{}))
+	c.Wake()
+}
+
 // AwaitTurn makes the reader of a restored connection wait until it may have input and the engine is thawed. It
 // consumes nothing. Readers start before the pause of an upgrade, and silent ones cost nothing at its end.
 func (c *Conn) AwaitTurn() error {
@@ -120,6 +127,9 @@ func (c *Conn) AwaitTurn() error {
 	})
 	if err := c.Pass(); err != nil {
 		return err
+	}
+	if due, ok := c.engine.gate.unreadDue.Load(c); ok {
+		<-due.(chan struct{})
 	}
 	if e := c.Ending(); e != nil && !e.isPlanned() {
 		return e // the unread bytes of a refused client must not be executed

@@ -51,7 +51,7 @@ func (c *Conn) lookForInput() (hasInput bool, err error) {
 	if since == 0 {
 		return false, nil
 	}
-	_, err = c.readBriefly()
+	_, err = c.readBriefly(c.fillAtGate)
 	if err != nil && !isTimeout(err) {
 		return false, err
 	}
@@ -64,15 +64,15 @@ func (c *Conn) lookForInput() (hasInput bool, err error) {
 	return err == nil, nil
 }
 
-// readBriefly reads more input, waiting at most lingerTime. It returns the time waited, which is 0 if input
+// readBriefly reads more input, waiting in fill for at most lingerTime. It returns the time waited, which is 0 if input
 // was ready.
-func (c *Conn) readBriefly() (waited time.Duration, err error) {
+func (c *Conn) readBriefly(fill func() error) (waited time.Duration, err error) {
 	if err := c.poll(); !isTimeout(err) {
 		return 0, err
 	}
 	began := time.Now()
 	c.sock.nc.SetReadDeadline(began.Add(lingerTime))
-	err = c.in.fill()
+	err = fill()
 	waited = min(time.Since(began), lingerTime) // scheduling delay does not count against the peer
 	if isTimeout(err) {
 		err = c.poll() // on a busy machine the deadline can pass before the first read

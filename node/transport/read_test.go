@@ -23,7 +23,7 @@ func testReadBriefly(t *testing.T, pair pairFunc) {
 			text     string
 			min, max time.Duration
 		}{{"PING\r\n", 0, lingerTime / 2}, {"", lingerTime, lingerTime}} {
-			waited, err := c.readBriefly()
+			waited, err := c.readBriefly(c.in.fill)
 			got := string(c.in.unread())
 			if waited < want.min || waited > want.max || got != want.text || isTimeout(err) != (got == "") {
 				t.Errorf("waited %v for %q (%v), want %v", waited, got, err, want)
@@ -49,6 +49,20 @@ func TestCheckSilence(t *testing.T) {
 		}
 		if owner.idle.Load() == 0 {
 			t.Error("the reader waited without calling Idle")
+		}
+	})
+}
+
+// TestSilenceCheckRests checks that an upgrade need not wait for the last chance of a silent peer.
+func TestSilenceCheckRests(t *testing.T) {
+	onEachNetwork(t, func(t *testing.T, pair pairFunc) {
+		ours, _ := pair(t)
+		c := open(t, ours)
+		c.silentSince.Store(1)
+		c.resting.Store(true)
+		c.Disown(nil)
+		if _, err := c.lookForInput(); err != ErrMoved {
+			t.Errorf("got %v, want a reader that has stopped at the gate", err)
 		}
 	})
 }

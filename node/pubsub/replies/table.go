@@ -4,8 +4,6 @@ import (
 	"container/list"
 	"crypto/rand"
 	"encoding/base64"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +44,7 @@ type Table struct {
 	bySubject map[string]*list.Element // nil before the first reply
 	byAccount map[string]*list.List    // of *Reply, the oldest first
 	alarm     transport.Alarm
+	changed   map[string]bool // the subjects for the next call of Changes, true if they are new; nil before the first call
 }
 
 // Init sets up a zero Table. The first reply calls subscribe with a pattern for all subjects of the table.
@@ -91,6 +90,9 @@ func (t *Table) add(r *Reply, now time.Time) (first bool) {
 		t.remove(queue.Front())
 	}
 	t.bySubject[r.Subject] = queue.PushBack(r)
+	if t.changed != nil {
+		t.changed[r.Subject] = true
+	}
 	return first
 }
 
@@ -109,6 +111,7 @@ func (t *Table) Take(subject string) (Reply, bool) {
 		t.remove(e)
 	} else {
 		r.Expires = now.Add(r.Threshold)
+		t.markChanged(r.Subject)
 	}
 	return *r, !expired
 }
@@ -137,6 +140,9 @@ func (t *Table) Drop(subject string) {
 func (t *Table) remove(e *list.Element) {
 	r := e.Value.(*Reply)
 	delete(t.bySubject, r.Subject)
+	if t.markChanged(r.Subject); t.changed[r.Subject] {
+		delete(t.changed, r.Subject) // the copy has never had it
+	}
 	queue := t.byAccount[r.Account]
 	if queue.Remove(e); queue.Len() == 0 {
 		delete(t.byAccount, r.Account)
@@ -158,22 +164,53 @@ func (t *Table) prune(now time.Time) time.Time {
 	return now.Add(pruneInterval)
 }
 
-// All returns the pending replies, sorted by account and then the oldest first.
-func (t *Table) All() (all []Reply) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, account := range slices.Sorted(maps.Keys(t.byAccount)) {
-		for e := t.byAccount[account].Front(); e != nil; e = e.Next() {
-			all = append(all, *e.Value.(*Reply))
-		}
+// markChanged records a subject for the next call of Changes. The caller holds mu.
+func (t *Table) markChanged(subject string) {
+	if t.changed != nil && !t.changed[subject] {
+		t.changed[subject] = false
 	}
-	return all
 }
 
-// Restore gives an unused table the prefix and the replies of another one.
-func (t *Table) Restore(prefix string, all []Reply) {
+// Changes returns the replies that are new or renewed since the last call, and the subjects of those that have ended.
+// The first call returns all replies. [Table.StopTracking] must follow.
+func (t *Table) Changes() (open []Reply, ended []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.changed == nil {
+		open = make([]Reply, 0, len(t.bySubject))
+		for _, queue := range t.byAccount {
+			for e := queue.Front(); e != nil; e = e.Next() {
+				open = append(open, *e.Value.(*Reply))
+			}
+		}
+	}
+	for subject := range t.changed {
+		if e := t.bySubject[subject]; e != nil {
+			open = append(open, *e.Value.(*Reply))
+		} else {
+			ended = append(ended, subject)
+		}
+	}
+	t.changed = make(map[string]bool)
+	return open, ended
+}
+
+// StopTracking makes the next call of Changes a first one.
+func (t *Table) StopTracking() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changed = nil
+}
+
+// Restore gives a table that is not in use yet the prefix and the changes of another one.
+func (t *Table) Restore(prefix string, open []Reply, ended []string) {
 	t.prefix.Store(&prefix)
-	for _, r := range all {
-		t.add(&r, time.Now())
+	for _, subject := range ended {
+		t.Drop(subject)
+	}
+	now := time.Now()
+	for _, r := range open {
+		t.Drop(r.Subject)
+		t.add(&r, now)
 	}
 }

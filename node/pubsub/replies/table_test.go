@@ -51,8 +51,8 @@ func TestExpiry(t *testing.T) {
 				t.Errorf("pending after %v: %v", pause, ok)
 			}
 		}
-		if next := table.prune(time.Now()); !next.IsZero() || len(table.All()) > 0 {
-			t.Errorf("prune has left %v", table.All())
+		if next := table.prune(time.Now()); !next.IsZero() || len(table.bySubject) > 0 {
+			t.Errorf("prune has left %v", table.bySubject)
 		}
 	})
 }

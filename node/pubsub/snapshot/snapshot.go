@@ -49,8 +49,10 @@ type Changes struct {
 	Ended []string `state:"2"`
 	// Subscriptions are those that are new or have changed.
 	Subscriptions []Subscription `state:"3"`
-	// Responses are all open permissions of allow_responses, the oldest first.
-	Responses []Response `state:"4"`
+	// Responses are the permissions of allow_responses that are new or have changed, the oldest first. EndedResponses
+	// has the subjects of those that have ended.
+	Responses      []Response `state:"4"`
+	EndedResponses []string   `state:"6"`
 	// Unread was read from the socket and not executed.
 	Unread []byte `state:"5"`
 }
@@ -98,7 +100,16 @@ type Account struct {
 	Closed        counters.Traffic `state:"2"`
 	Routed        counters.Traffic `state:"3"`
 	SlowConsumers uint64           `state:"4"`
-	// ReplyPrefix begins the reply subjects of requests from other accounts. Replies are those still open.
-	ReplyPrefix string          `state:"5"`
-	Replies     []replies.Reply `state:"6"`
+	// ReplyPrefix begins the reply subjects of requests from other accounts.
+	ReplyPrefix string `state:"5"`
+}
+
+// Replies has the changes of the open requests that an account has received from other accounts.
+type Replies struct {
+	Account string `state:"1"`
+	// Prefix is the account's ReplyPrefix.
+	Prefix string `state:"2"`
+	// Open are new or renewed. Ended has the reply subjects of those that have ended.
+	Open  []replies.Reply `state:"3"`
+	Ended []string        `state:"4"`
 }

@@ -34,23 +34,25 @@ func (c *Changes) Validate() error {
 
 // Validate returns an error that names the first missing or invalid field.
 func (b *Broker) Validate() error {
-	names, subjects := make(map[string]int), make(map[string]int)
-	for _, a := range b.Accounts {
-		names[a.Name]++
-	}
+	names := make(map[string]int)
 	return firstInvalid(require("LastID", b.LastID <= maxID), requireEach("Accounts", b.Accounts, func(a *Account) string {
-		token, ok := strings.CutPrefix(a.ReplyPrefix, replies.Prefix)
-		return cmp.Or(
-			require("Name", names[a.Name] == 1),
-			require("ReplyPrefix", ok && len(token) > 1 && isWord(token) && strings.IndexAny(token, ".*>") == len(token)-1 && token[len(token)-1] == '.'),
-			requireEach("Replies", a.Replies, func(r *replies.Reply) string {
-				subjects[r.Subject]++
-				return cmp.Or(
-					require("Subject", strings.HasPrefix(r.Subject, a.ReplyPrefix) && subjects[r.Subject] == 1),
-					require("Account", names[r.Account] > 0),
-					require("To", isWord(r.To)))
-			}))
+		names[a.Name]++
+		return cmp.Or(require("Name", names[a.Name] == 1), require("ReplyPrefix", isReplyPrefix(a.ReplyPrefix)))
 	}))
+}
+
+// Validate returns an error that names the first missing or invalid field.
+func (v *Replies) Validate() error {
+	return firstInvalid(require("Prefix", isReplyPrefix(v.Prefix)), requireEach("Open", v.Open, func(r *replies.Reply) string {
+		return cmp.Or(
+			require("Subject", strings.HasPrefix(r.Subject, v.Prefix)),
+			require("To", r.To != "" && !strings.ContainsAny(r.To, " \t\n"))) // a peer may send a carriage return
+	}))
+}
+
+func isReplyPrefix(s string) bool {
+	token, ok := strings.CutPrefix(s, replies.Prefix)
+	return ok && len(token) > 1 && isWord(token) && strings.IndexAny(token, ".*>") == len(token)-1 && token[len(token)-1] == '.'
 }
 
 // isWord reports whether s can be one argument of a protocol line.
