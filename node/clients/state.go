@@ -102,21 +102,24 @@ func (s *Server) clientFrom(state *State) *client {
 	return c
 }
 
-// readmit registers a restored client and renews its identity, or ends it.
+// readmit renews the identity of a restored client and registers it, or ends it. The identity comes first, because a
+// stopping server still executes the last messages of the clients that it refuses.
 func (c *client) readmit(earlier *auth.Identity, account string) {
 	s := c.server
 	s.broker.BlockReload()
 	defer s.broker.UnblockReload()
-	if refused := s.clients.add(c); refused != nil {
-		s.engine.Goroutines.Add(1) // for run
-		c.End(refused)
-	} else if !c.provisional {
-		s.clients.confirm(c) // if this fails, the eviction ends the client
+	if !c.provisional {
 		if id, ok := c.renew(s.options(), earlier, account); !ok {
 			c.End(revoked)
 		} else if refused, ok := errors.AsType[*transport.Ending](c.Login(id)); ok {
 			c.End(refused)
 		}
+	}
+	if refused := s.clients.add(c); refused != nil {
+		s.engine.Goroutines.Add(1) // for run
+		c.End(refused)
+	} else if !c.provisional {
+		s.clients.confirm(c) // if this fails, the eviction ends the client
 	}
 	c.activate()
 }

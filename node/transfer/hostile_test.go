@@ -137,3 +137,27 @@ func TestManyChangesInPause(t *testing.T) {
 		return true
 	})
 }
+
+// TestLateClientKeepsItsRights has a client arrive at a new process in lame duck mode, which still executes its
+// messages.
+func TestLateClientKeepsItsRights(t *testing.T) {
+	checking, done := make(chan struct{}), make(chan struct{})
+	finish := sync.OnceFunc(func() { close(done) })
+	defer finish()
+	o := sceneOptions()
+	o.Authenticator = slowLogin{wait: func() { close(checking); <-done }}
+	o.LameDuckGrace, o.LameDuckDuration = time.Hour, time.Hour
+	s := start(t, o)
+	global, service := s.dial(login(node.GlobalAccount)+"SUB ask 1\r\n"), s.dial(login("A")+"SUB ask 1\r\n")
+	global.Sync()
+	service.Sync()
+	late := s.dial(login("B") + "PUB ask 0\r\n\r\n")
+	<-checking
+	s.upgrade()
+	go s.LameDuck(t.Context()) // ends with the test
+	wiretest.Eventually(t, "the port is closed", func() bool { return !s.Clients().IsAccepting() })
+	finish()
+	late.WantEnd("")
+	global.Sync()
+	service.Want(wiretest.Msg("ask", "1", ""))
+}
