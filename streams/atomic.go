@@ -212,12 +212,12 @@ type StagedMsg struct {
 }
 
 // DetachBatches removes the open atomic batches of the stream and returns them.
-func (st *Stream) DetachBatches() (list []OpenBatch) {
-	s := st.replica.staging
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for key, b := range s.open {
-		if key.stream != st {
+func (s *Stream) DetachBatches() (list []OpenBatch) {
+	staged := s.replica.staging
+	staged.mu.Lock()
+	defer staged.mu.Unlock()
+	for key, b := range staged.open {
+		if key.stream != s {
 			continue
 		}
 		batch := OpenBatch{ID: key.id}
@@ -225,21 +225,21 @@ func (st *Stream) DetachBatches() (list []OpenBatch) {
 			batch.Msgs = append(batch.Msgs, StagedMsg{p.Subject, p.Header, p.Payload, b.dues[i]})
 		}
 		list = append(list, batch)
-		s.drop(key, "")
+		staged.drop(key, "")
 	}
 	return list
 }
 
 // AttachBatches continues the batches that DetachBatches has returned.
-func (st *Stream) AttachBatches(list []OpenBatch) {
-	s := st.replica.staging
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Stream) AttachBatches(list []OpenBatch) {
+	staged := s.replica.staging
+	staged.mu.Lock()
+	defer staged.mu.Unlock()
 	for _, batch := range list {
-		if key := (batchKey{st, batch.ID}); len(batch.Msgs) > 0 && s.open[key] == nil {
-			b := s.begin(key)
+		if key := (batchKey{s, batch.ID}); len(batch.Msgs) > 0 && staged.open[key] == nil {
+			b := staged.begin(key)
 			for _, m := range batch.Msgs {
-				s.keep(st, b, &Pub{Subject: m.Subject, Header: m.Header, Payload: m.Payload}, m.Due)
+				staged.keep(s, b, &Pub{Subject: m.Subject, Header: m.Header, Payload: m.Payload}, m.Due)
 			}
 		}
 	}
