@@ -119,22 +119,28 @@ func TestSlowRepeatedLogin(t *testing.T) {
 	p.Sync()
 }
 
-// TestManyChangesInPause has a client described anew in the pause, to a new process that needs time for that.
+// TestManyChangesInPause has a client described anew in the pause, which doubles the time for the new process.
 func TestManyChangesInPause(t *testing.T) {
 	s := start(t, node.Options{})
 	b := []byte(wiretest.ConnectQuiet)
-	for i := range 15_000 {
+	for i := range 5000 {
 		b = fmt.Appendf(b, "SUB a%d %[1]d\r\n", i)
 	}
 	p := s.dial(string(b))
 	p.Sync()
 	s.sendPart(p, "C")
-	delay := 110 * time.Millisecond // more than an ordinary pause may take
-	s.upgradeWith(func(m *handover.Message) bool {
-		if m.Kind == "prepared" {
-			time.Sleep(delay)
-		}
-		return true
+	wiretest.Eventually(t, "the old process waits longer", func() bool {
+		var paused time.Time
+		s.try(func(m *handover.Message) bool {
+			switch m.Kind {
+			case "updated":
+				paused = time.Now()
+			case "prepared":
+				m.Kind = "" // the new process hangs
+			}
+			return true
+		})
+		return !paused.IsZero() && time.Since(paused) >= 200*time.Millisecond
 	})
 }
 
