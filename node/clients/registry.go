@@ -118,6 +118,13 @@ func (r *registry) suspend(e *transport.Ending) {
 	r.suspended = e
 }
 
+// suspension returns the argument of the last suspend.
+func (r *registry) suspension() *transport.Ending {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.suspended
+}
+
 func (r *registry) remove(c *client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -177,8 +177,12 @@ func (p *webPort) upgrade(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	// The JavaScript library tries the next server only if the upgrade itself fails.
+	refused := p.server.clients.suspension()
 	if ip, _, _ := net.SplitHostPort(r.RemoteAddr); !p.server.admitsAddress(ip, true) {
-		http.Error(w, redirected.Error(), http.StatusServiceUnavailable)
+		refused = redirected
+	}
+	if refused != nil {
+		http.Error(w, refused.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	for name, value := range o.Headers {

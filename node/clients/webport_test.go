@@ -318,3 +318,13 @@ func maskedFrame(first byte, payload string) []byte {
 	}
 	return b
 }
+
+func TestDrainRefusesTheUpgradeRequest(t *testing.T) {
+	s := startWeb(t, Options{}, nil)
+	s.SetDraining(true)
+	if _, resp, err := websocket.Dial(t.Context(), webURL(s), nil); resp == nil || resp.StatusCode != http.StatusServiceUnavailable {
+		t.Fatalf("got %v, %v", resp, err)
+	}
+	s.SetDraining(false)
+	dialWeb(t, s, nil, wiretest.ConnectQuiet).Sync()
+}
