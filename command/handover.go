@@ -155,7 +155,7 @@ func (d *daemon) handOver(ctx context.Context, req upgrade.Request, start func()
 		return r, err
 	}
 	defer release()
-d.balancer.AwaitMoves()
+	d.balancer.AwaitMoves()
 	next, err := start()
 	if err != nil {
 		return r, err

@@ -43,9 +43,9 @@ func (c *Session) Rest(f func()) error {
 		return nil
 	}
 	if c.active != nil {
-c.finish(c.active)
-}
-return c.Conn.Rest(f)
+		c.finish(c.active)
+	}
+	return c.Conn.Rest(f)
 }
 
 // Handler returns the layer above the session.
