@@ -190,6 +190,16 @@ func TestCompose(t *testing.T) {
 	}
 }
 
+// TestComposeCluster starts a cluster with the usual flags, in which the routes have a password that no server checks.
+func TestComposeCluster(t *testing.T) {
+	var c *container
+	for i := range 3 {
+		c = newContainer(t, plain)
+		c.run(strings.Fields(fmt.Sprintf("-p 422%d --cluster_name NATS --cluster nats://0.0.0.0:622%[1]d --routes=nats://a:b@localhost:6220", i))...)
+	}
+	eventually(t, "the last server has two peers", func() bool { return c.exec("shoal", "health", "--min-peers", "2").Run() == nil })
+}
+
 // TestVolumeOfRoot checks the error for a volume that nats-server has used.
 func TestVolumeOfRoot(t *testing.T) {
 	c := newContainer(t, plain)

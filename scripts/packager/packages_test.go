@@ -88,6 +88,7 @@ func TestDeb(t *testing.T) {
 	client.Close()
 
 	expect(t, in("dpkg -r shoal; test -e /etc/shoal/shoal.conf; ! pidof shoal"))
+	expect(t, in("journalctl -u shoal -o cat"), "Dashboard: http://localhost:8222/", "lame duck mode")
 	expect(t, in("dpkg -i next.deb; systemctl start shoal; shoal kv get b key"), "kept")
 	expect(t, in("dpkg -P shoal; test ! -e /etc/shoal; "+isRemoved), "remain in /var/lib/shoal")
 }
