@@ -133,7 +133,10 @@ func (c *client) connectError(err error) error {
 		return fmt.Errorf("%s: connected, but got no greeting within %s", to, c.timeout)
 	}
 	if malformed := (*url.Error)(nil); errors.As(err, &malformed) {
-		err = malformed.Err // drop the URL, which may contain a password
+		if strings.Contains(c.servers, "@") { // even the cause may quote a part of the password
+			return fmt.Errorf("%s: it is not a URL; in a user or password write %%25 for %%, %%2F for / and so on", to)
+		}
+		err = malformed.Err
 	}
 	return fmt.Errorf("%s: %w", to, natsError(err))
 }
