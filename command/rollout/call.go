@@ -18,6 +18,8 @@ type Call struct {
 	Request upgrade.Request `json:"request"`
 	// Attempts is the last [upgrade.Status.Attempts] that the caller saw. It lets a server ignore a repeated start.
 	Attempts int `json:"attempts,omitempty"`
+	// CountHTTP adds the clients of the HTTP API to a status. That visits every connection, so polls do not set it.
+	CountHTTP bool `json:"count_http,omitempty"`
 }
 
 // The verbs of a [Call].
@@ -55,7 +57,8 @@ type server struct {
 
 	Process       upgrade.Status `json:"process"`
 	Clients       int            `json:"clients"`
-	Routes        int            `json:"routes"` // those that work
+	HTTPClients   int            `json:"http_clients,omitempty"` // part of Clients
+	Routes        int            `json:"routes"`                 // those that work
 	SlowConsumers uint64         `json:"slow_consumers"`
 	Draining      bool           `json:"draining,omitempty"`
 	Problem       string         `json:"problem,omitempty"` // why no server should be upgraded now

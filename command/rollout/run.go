@@ -104,16 +104,17 @@ func (r *rollout) upgradeInPlace(ctx context.Context, id string) error {
 	if err := before.err(); err != nil {
 		return err
 	}
+	leaving := r.httpClients(ctx, id)
 	result, err := r.upgrade(ctx, before, false)
 	if err != nil {
 		return err
 	}
 	r.print(before, "upgraded from %s to %s with %s and %s, in a pause of %.1f ms", result.From, result.To,
 		console.Plural(result.Clients, "client"), console.Plural(result.Routes, "route"), result.Pause.Seconds()*1000)
-	clients := min(before.Clients, result.Clients)
 	if r.NoRelay {
-		clients -= result.Relayed
+		leaving = result.Relayed // includes those of the HTTP API
 	}
+	clients := min(before.Clients, result.Clients) - leaving
 	end := time.Now().Add(r.Pause)
 	_, err = r.watch(ctx, id, r.Pause+respondTimeout, func(now *server) error {
 		switch {
@@ -132,6 +133,16 @@ func (r *rollout) upgradeInPlace(ctx context.Context, id string) error {
 		_, err = r.awaitHealth(ctx)
 	}
 	return err
+}
+
+// httpClients counts a server's clients of the HTTP API, which end with its process. It returns 0 without a response.
+func (s *session) httpClients(ctx context.Context, id string) int {
+	c := s.status
+	c.Server, c.CountHTTP = id, true
+	if reply, err := s.entry(ctx, c); err == nil && reply.find(id) != nil {
+		return reply.find(id).HTTPClients
+	}
+	return 0
 }
 
 // awaitHealth waits until all servers are ready and all streams have their replicas. It says why if that takes long.

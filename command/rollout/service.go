@@ -12,6 +12,7 @@ import (
 
 	"shoal/command/upgrade"
 	"shoal/node"
+	"shoal/node/httpapi"
 	"shoal/node/jetstream"
 )
 
@@ -70,7 +71,7 @@ func (s *Service) handle(_ context.Context, from string, body json.RawMessage) (
 	case verbRelease:
 		return nil, nil
 	case verbStatus:
-		return s.describe(c.Request.File)
+		return s.describe(&c)
 	case verbStart:
 		return nil, s.start(from, &c)
 	}
@@ -128,8 +129,8 @@ func (s *Service) isRunning() bool {
 }
 
 // describe returns the response to verbStatus.
-func (s *Service) describe(file string) (server, error) {
-	status, err := s.status(file)
+func (s *Service) describe(c *Call) (server, error) {
+	status, err := s.status(c.Request.File)
 	status.Upgrading = status.Upgrading || s.isRunning()
 	stats := s.node.Stats()
 	self := server{
@@ -139,6 +140,14 @@ func (s *Service) describe(file string) (server, error) {
 	for _, r := range s.node.Routes() {
 		if r.Synchronized && r.Silent.IsZero() {
 			self.Routes++
+		}
+	}
+	if c.CountHTTP {
+		all, _ := s.node.Connections(node.ConnectionQuery{})
+		for i := range all {
+			if all[i].Name == httpapi.ClientName {
+				self.HTTPClients++
+			}
 		}
 	}
 	return self, err

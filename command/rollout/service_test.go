@@ -14,10 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"go.uber.org/goleak"
 
 	"shoal/command/upgrade"
 	"shoal/node"
+	"shoal/node/httpapi"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -78,6 +80,14 @@ func TestCallsOverRoutes(t *testing.T) {
 	defer service.Close()
 	first.status.Rollout = "first"
 	before := await()
+	for _, name := range []string{httpapi.ClientName, "other"} {
+		nc, err := nats.Connect(b.ClientURL(), nats.Name(name), nats.Timeout(time.Minute))
+		want(err, "<nil>")
+		defer nc.Close()
+	}
+	if got := first.httpClients(ctx, b.ID()); got != 1 {
+		t.Errorf("got %d clients of the HTTP API, want 1", got)
+	}
 	want(Run(ctx, first.entry, Options{}, io.Discard), "another shoal upgrade --all is running at a")
 	_, err := Server(ctx, a, b.ID())
 	want(err, "another shoal upgrade --all")

@@ -15,6 +15,9 @@ import (
 	"shoal/wire"
 )
 
+// ClientName is the name of the client connection of each request.
+const ClientName = "HTTP API"
+
 // errClosed reports that the node has closed a connection without an error text.
 var errClosed = errors.New("the server has closed the connection, try again")
 
@@ -39,7 +42,7 @@ func (c *client) close() {
 
 // logIn connects with the credentials of r. Afterwards info has the limits of the user's account.
 func (c *client) logIn(r *http.Request) error {
-	o := wire.ConnectOptions{Name: "HTTP API", Protocol: 1}
+	o := wire.ConnectOptions{Name: ClientName, Protocol: 1}
 	// Lang stays empty, so that balancing does not move this client: it would not reconnect.
 	o.Version, _, _ = strings.Cut(fmt.Sprintf("%.40s", r.UserAgent()), " ")
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
