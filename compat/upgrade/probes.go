@@ -138,12 +138,15 @@ func (s *server) slowConsumer(a access) probe {
 				<-resumed
 			}
 		}}))
+		if err1 != nil {
+			return err1
+		}
 		defer consumer.Close()
 		publisher, err2 := s.plain().connect("app")
-		defer publisher.Close()
-		if err := errors.Join(err1, err2); err != nil {
-			return err
+		if err2 != nil {
+			return err2
 		}
+		defer publisher.Close()
 		got, subject := &tally{name: "backlog"}, nats.NewInbox()
 		_, err := consumer.Subscribe(subject, got.add)
 		err = errors.Join(err, consumer.FlushTimeout(patience))
@@ -167,12 +170,15 @@ func (s *server) slowConsumer(a access) probe {
 func (s *server) openRequest(a access) probe {
 	return func(upgrade func()) error {
 		requester, err1 := a.connect("app")
+		if err1 != nil {
+			return err1
+		}
 		defer requester.Close()
 		responder, err2 := s.plain().connect("service")
-		defer responder.Close()
-		if err := errors.Join(err1, err2); err != nil {
-			return err
+		if err2 != nil {
+			return err2
 		}
+		defer responder.Close()
 		subject := "service." + nats.NewInbox()
 		held := make(chan *nats.Msg, 1)
 		_, err1 = responder.Subscribe(subject, func(m *nats.Msg) {
@@ -203,12 +209,15 @@ func (s *server) openRequest(a access) probe {
 func changeInterest(at, from access) probe {
 	return func(upgrade func()) error {
 		responder, err1 := at.connect("app")
+		if err1 != nil {
+			return err1
+		}
 		defer responder.Close()
 		requester, err2 := from.connect("app")
-		defer requester.Close()
-		if err := errors.Join(err1, err2); err != nil {
-			return err
+		if err2 != nil {
+			return err2
 		}
+		defer requester.Close()
 		first, second := nats.NewInbox(), nats.NewInbox()
 		sub, err := responder.Subscribe(first, echo)
 		if err := errors.Join(err, awaitEcho(requester, first)); err != nil {

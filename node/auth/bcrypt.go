@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
+	//lint:ignore SA1019 bcrypt is defined in terms of Blowfish.
 	"golang.org/x/crypto/blowfish"
 )
 
