@@ -120,9 +120,9 @@ func TestDashboard(t *testing.T) {
 	})
 	t.Run("keyboard", func(t *testing.T) {
 		s := s.in(t)
-		s.eval(fmt.Sprintf(`document.querySelector('.server[data-id="%s"]').focus()`, m.Nodes[0].ID()))
+		s.eval(fmt.Sprintf(`document.querySelector('.server[data-id="%s"]').focus()`, m.Nodes[1].ID())) // it has the client, so the table stays
 		s.press("Enter")
-		s.await(fmt.Sprintf(`document.querySelector("#connections-form select").value === %q`, m.Nodes[0].ID()))
+		s.await(fmt.Sprintf(`document.querySelector("#connections-form select").value === %q`, m.Nodes[1].ID()))
 		s.eval(`document.querySelector("#connections th[aria-sort] button").focus()`)
 		s.await(`document.activeElement.tagName === "BUTTON"`)
 	})

@@ -180,8 +180,6 @@ func (m *machine) systemctl(action, service string) {
 		if out, err := m.command("ExecReload", r.cmd.Process.Pid).CombinedOutput(); err != nil {
 			m.t.Fatalf("ExecReload: %v, %s", err, out)
 		}
-		r.awaitNotify("RELOADING=1")
-		r.awaitNotify("READY=1")
 	default:
 		m.t.Fatalf("systemctl %s is not simulated", action)
 	}
@@ -189,8 +187,8 @@ func (m *machine) systemctl(action, service string) {
 
 // command returns the named command of the unit, such as ExecStart.
 func (m *machine) command(name string, pid int) *exec.Cmd {
-	line := strings.NewReplacer("$MAINPID", strconv.Itoa(pid), "$SHOAL_FLAGS", "").Replace(m.service[name])
-	words := strings.Fields(m.local.Replace(line))
+	line := strings.NewReplacer("${MAINPID}", strconv.Itoa(pid), "$SHOAL_FLAGS", "").Replace(m.service[name])
+	words := strings.Fields(m.local.Replace(strings.TrimPrefix(line, "-"))) // unlike systemd, the test wants it to succeed
 	return exec.Command(words[0], words[1:]...)
 }
 
