@@ -121,6 +121,7 @@ func findServers(prefix string) ([]int, error) {
 			found = append(found, pid)
 		}
 	}
+	slices.Sort(found) // the directory has 1023 before 996
 	return found, nil
 }
 
